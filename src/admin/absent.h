@@ -12,7 +12,4 @@
  * option --broker-name limits them to that group. */
 void absent_find_with_masters(struct job *job, struct slice topic, job_phase *next);
 
-/* Takes an error that says "not found", and adds the first of job->absent to it, if any. */
-err_t absent_add_to_error(const struct job *job, err_t e) MUST_CHECK;
-
 #endif

@@ -83,6 +83,7 @@ struct admin_failure {
     struct admin_broker broker;
     struct slice text;
     bool silent;                /* nothing came from it */
+    bool is_warning;            /* It is shown like the others, but does not fail the command. */
 };
 
 struct admin_failures {

@@ -74,7 +74,8 @@ static void found(void *ctx, err_t e)
     if (!e && !m->list.count) e = err_new(ERR_NOT_FOUND,
         "no master broker is registered with the name servers");
     if (m->list.count) qsort(m->list.items, m->list.count, sizeof *m->list.items, by_name);
-    f->found(f->ctx, e, m);
+    m->left_out = admin_groups_down(f->admin, &f->info, &f->route, (struct admin_broker){0});
+    f->found(f->ctx, admin_add_down_to_error(&m->left_out, e), m);
 }
 
 void find_masters(struct admin *a, struct slice topic, masters_found *done, void *ctx)
@@ -83,7 +84,7 @@ void find_masters(struct admin *a, struct slice topic, masters_found *done, void
     const struct admin_options *o = admin_options(a);
     *f = (struct finding){.admin = a, .topic = topic, .found = done, .ctx = ctx};
     if (!o->broker.p) {
-        if (topic.p) admin_find_route(a, topic, &f->route, found, f);
+        if (topic.p) admin_find_route(a, topic, &f->route, &f->info, found, f);
         else admin_list_brokers(a, &f->info, found, f);
         return;
     }
@@ -95,13 +96,18 @@ void find_masters(struct admin *a, struct slice topic, masters_found *done, void
     found(f, NULL);
 }
 
-void admin_note_masterless(struct admin *a, struct admin_broker group, struct admin_failures *to)
+void admin_note_once(struct admin *a, struct admin_failure failure, struct admin_failures *to)
 {
     for (size_t i = 0; i < to->list.count; i++)
-        if (slice_eq(to->list.items[i].broker.name, group.name)) return;
+        if (slice_eq(to->list.items[i].broker.name, failure.broker.name)) return;
     struct admin_failure *f =
         arena_list_add(admin_arena(a), (void **)&to->list.items, &to->list.count, sizeof *f);
-    if (f) *f = (struct admin_failure){group, SLICE("it has no master now"), true};
+    if (f) *f = failure;
+}
+
+void admin_note_masterless(struct admin *a, struct admin_broker group, struct admin_failures *to)
+{
+    admin_note_once(a, (struct admin_failure){group, SLICE("it has no master now"), true}, to);
 }
 
 /* --- a sweep --- */
@@ -115,6 +121,7 @@ struct sweep {
     size_t open;
     bool well;          /* somebody answered well */
     err_t worst;
+    struct admin_failures left_out;
 };
 
 struct visit {
@@ -145,7 +152,7 @@ static void end_one(struct sweep *s)
         err_free(e);   /* it is in the list */
         e = NULL;
     }
-    s->end(s->ctx, e);
+    s->end(s->ctx, admin_add_down_to_error(&s->left_out, e));
 }
 
 static void on_visit(void *ctx, err_t e, struct slice body)
@@ -171,8 +178,11 @@ void sweep_begin(struct admin *a, const struct masters *m, const struct request 
 {
     struct sweep *s = admin_take(a, sizeof *s);
     *s = (struct sweep){.admin = a, .failures = failures, .one = one, .end = end, .ctx = ctx, .open = 1};   /* until all are asked */
+    s->left_out = m->left_out;
     for (size_t i = 0; i < m->masterless.count; i++)
         admin_note_masterless(a, m->masterless.items[i], failures);
+    for (size_t i = 0; i < m->left_out.list.count; i++)
+        admin_note_once(a, m->left_out.list.items[i], failures);
     for (size_t i = 0; i < m->list.count; i++) sweep_ask_again(s, &m->list.items[i], r);
     end_one(s);
 }

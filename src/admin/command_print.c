@@ -48,17 +48,19 @@ void command_complain(const struct invocation *in, const char *who, const char *
     buf_done(&line);
 }
 
-static const struct admin_failures *failures_of(const struct invocation *in)
+static struct admin_failures failures_of(const struct invocation *in)
 {
-    if (in->job) return &in->job->failures;
-    return in->command->failures ? in->command->failures(&in->results) : NULL;
+    if (in->job) return job_shown_failures(in->job);
+    return in->command->failures ? *in->command->failures(&in->results) : (struct admin_failures){0};
 }
 
 static enum admin_status tell_failures(const struct invocation *in)
 {
-    const struct admin_failures *f = failures_of(in);
-    for (size_t i = 0; f && i < f->list.count; i++) {
-        const struct admin_failure *one = &f->list.items[i];
+    struct admin_failures all = failures_of(in);
+    enum admin_status status = ADMIN_FINE;
+    for (size_t i = 0; i < all.list.count; i++) {
+        const struct admin_failure *one = &all.list.items[i];
+        if (!one->is_warning) status = ADMIN_FAILED;
         struct buf who = BUF_EMPTY, text = BUF_EMPTY;
         if (one->broker.name.n) buf_put_text(&who, "broker ");
         put_printable(&who, one->broker.name.n ? one->broker.name : one->broker.address);
@@ -69,7 +71,7 @@ static enum admin_status tell_failures(const struct invocation *in)
         buf_done(&who);
         buf_done(&text);
     }
-    return f && f->list.count ? ADMIN_FAILED : ADMIN_FINE;
+    return status;
 }
 
 /* --- results --- */
@@ -123,7 +125,8 @@ static void print_json(const struct invocation *in, struct buf *text)
     json_put_object(&w);
     if (in->job) {
         outcome_write(&in->job->outcome, &w);
-        json_put_failures(&w, &in->job->failures);
+        struct admin_failures failures = failures_of(in);
+        json_put_failures(&w, &failures);
     } else {
         in->command->print_json(in, &w);
     }

@@ -1,5 +1,6 @@
 #include "admin/job.h"
 
+#include "admin/lookup.h"
 #include "admin/loss/loss.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
@@ -42,7 +43,7 @@ void job_fail(struct job *j, err_t e)
     if (is_missing && j->brokers.list.count && j->masterless.list.count)
         e = err_in(e, "without broker %.*s, which has no master now",
                    SLICE_ARG(j->masterless.list.items[0].broker.name));
-    admin_end(j->admin, e);
+    admin_end(j->admin, admin_add_down_to_error(&j->left_out, e));
 }
 
 static void put_behind(struct job *j)
@@ -55,8 +56,35 @@ static void put_behind(struct job *j)
     }
 }
 
+struct admin_failures job_shown_failures(struct job *j)
+{
+    /* A rollout and a list of members report such groups in their own way. */
+    if (!j->left_out.list.count || j->rollout || j->allows_all_absent) return j->failures;
+    struct admin_failures all = {0};
+    for (size_t i = 0; i < j->failures.list.count; i++) {
+        struct admin_failure *f =
+            arena_list_add(job_arena(j), (void **)&all.list.items, &all.list.count, sizeof *f);
+        if (!f) return j->failures;
+        *f = j->failures.list.items[i];
+    }
+    for (size_t i = 0; i < j->left_out.list.count; i++)
+        admin_note_once(j->admin, j->left_out.list.items[i], &all);
+    return all;
+}
+
+static void fail_left_out(struct job *j)
+{
+    struct slice text = SLICE("it is down, so nothing was changed there; when it is back, run the "
+                              "command for that broker");
+    for (size_t i = 0; i < j->left_out.list.count; i++) {
+        struct admin_failure failure = {j->left_out.list.items[i].broker, text, true};
+        admin_note_once(j->admin, failure, &j->failures);
+    }
+}
+
 void job_end(struct job *j)
 {
+    if (j->changes_all_groups && !param_has(j->params, "dry-run")) fail_left_out(j);
     loss_put(j);
     if (j->behind.count) put_behind(j);
     if (j->rollout) job_report_absent(j);
@@ -103,6 +131,7 @@ void job_keep(struct job *j)
 {
     j->failures_kept = j->failures.list.count;
     j->masterless_kept = j->masterless;
+    j->left_out_kept = j->left_out;
     admin_keep(j->admin);
 }
 
@@ -110,6 +139,7 @@ void job_forget(struct job *j)
 {
     j->replies = (struct replies){.list = {NULL, 0}};
     j->masterless = j->masterless_kept;
+    j->left_out = j->left_out_kept;
     if (j->failures.list.count == j->failures_kept) admin_forget(j->admin);
     else job_keep(j);
 }

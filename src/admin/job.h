@@ -49,6 +49,12 @@ struct job {
      * them to the failures, so a command that needs only one master empties this. */
     struct admin_failures masterless, masterless_kept;
     struct admin_failures absent;   /* After job_brokers: the known groups that are wholly down. */
+    /* Groups that are wholly down and may hold a part of the result, as of job_brokers() or the
+     * first job_route(). A command that needs only one master empties this. */
+    struct admin_failures left_out, left_out_kept;
+    bool knows_left_out;
+    bool changes_all_groups;        /* Then `left_out` fails the command, except in a dry run. */
+    struct cluster_info *route_info; /* During the first job_route(). */
     struct job_losses *losses;      /* See loss/loss.h. */
     struct rollout *rollout;        /* After rollout_find(). */
     BEAN_LIST(struct slice) behind; /* Groups that are down, and get the change when they return. */
@@ -89,6 +95,8 @@ void job_begin(struct job *j, job_phase *first, admin_done *done, void *ctx);
 /* Takes e. */
 void job_fail(struct job *j, err_t e);
 void job_end(struct job *j);
+/* Returns what the user is shown: j->failures, and then j->left_out as warnings. */
+struct admin_failures job_shown_failures(struct job *j);
 
 /* A clock that is never set, as of now. */
 int64_t job_mono_ms(const struct job *j);

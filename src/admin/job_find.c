@@ -90,9 +90,27 @@ void job_ask_names(struct job *j, const struct request *r)
 
 /* --- the cluster, a route --- */
 
+static struct slice cluster_param(const struct job *j)
+{
+    struct slice cluster = slice_trim(job_param(j, "clusterName"));
+    if (!cluster.n) cluster = slice_trim(job_param(j, "cluster"));
+    return cluster.n ? cluster : (struct slice){NULL, 0};
+}
+
+static void note_left_out(struct job *j, const struct cluster_info *info,
+                          const struct topic_route *route)
+{
+    const char *option = param_has(j->params, "brokerName") ? "brokerName" : "broker-name";
+    struct admin_broker only = {cluster_param(j), slice_trim(job_param(j, option))};
+    j->left_out = admin_groups_down(j->admin, info, route, only);
+    j->knows_left_out = true;
+}
+
 static void on_looked_up(void *ctx, err_t e)
 {
     struct job *j = ctx;
+    if (j->route_info) note_left_out(j, j->route_info, &j->route);
+    j->route_info = NULL;
     if (e) job_fail(j, e);
     else j->found(j);
 }
@@ -115,7 +133,9 @@ void job_route(struct job *j, struct slice topic, bool must, job_phase *next)
     j->found = next;
     j->topic = topic;
     j->route = (struct topic_route){.order = {NULL, 0}};
-    admin_find_route(j->admin, topic, &j->route, must ? on_looked_up : on_optional_route, j);
+    if (!j->knows_left_out) j->route_info = job_take(j, sizeof *j->route_info);
+    admin_find_route(j->admin, topic, &j->route, j->route_info,
+                     must ? on_looked_up : on_optional_route, j);
 }
 
 /* --- brokers --- */
@@ -172,13 +192,6 @@ static err_t no_members(const struct job *j, struct slice cluster)
     return e;
 }
 
-static struct slice cluster_param(const struct job *j)
-{
-    struct slice cluster = slice_trim(job_param(j, "clusterName"));
-    if (!cluster.n) cluster = slice_trim(job_param(j, "cluster"));
-    return cluster.n ? cluster : (struct slice){NULL, 0};
-}
-
 static void add_failure(struct job *j, struct admin_failures *to, struct admin_failure failure)
 {
     struct admin_failure *f = arena_list_add(job_arena(j), (void **)&to->list.items, &to->list.count, sizeof *f);
@@ -211,6 +224,7 @@ static void choose_brokers(struct job *j)
         if (!cluster.p || slice_eq(b->cluster, cluster)) add_members(j, b, j->slaves);
     }
     sort_members(&j->brokers);
+    if (j->brokers.list.count) note_left_out(j, &j->cluster, NULL);
     if (j->brokers.list.count || (j->allows_all_absent && j->absent.list.count)) j->chosen(j);
     else job_fail(j, no_members(j, cluster));
 }
@@ -222,7 +236,8 @@ static bool choose_named(struct job *j)
     struct id_text only = {0, address.n ? address : admin_options(j->admin)->broker};
     struct route_broker alone = {.cluster = {NULL, 0}};
     j->brokers = (struct members){.list = {NULL, 0}};
-    j->masterless = j->absent = (struct admin_failures){.list = {NULL, 0}};
+    j->masterless = j->absent = j->left_out = (struct admin_failures){.list = {NULL, 0}};
+    j->knows_left_out = only.text.p != NULL;
     if (only.text.p) add_member(j, &alone, &only);
     return only.text.p != NULL;
 }

@@ -17,7 +17,7 @@ struct name_answer {
 struct name_lookup {
     struct admin *admin;
     struct slice topic;
-    struct topic_route *route; /* One of these two is NULL. */
+    struct topic_route *route; /* One of these two may be NULL. */
     struct cluster_info *info;
     admin_looked_up *done;
     void *ctx;
@@ -51,10 +51,12 @@ static void list_clusters(struct arena *arena, struct cluster_info *info)
 static void list_absent(struct name_lookup *lookup, struct cluster_info *info)
 {
     struct map seen = MAP_EMPTY;
-    for (size_t i = 0; i < info->brokers.count; i++)
-        map_put(&seen, info->brokers.items[i].name, info);
     for (const struct name_answer *a = lookup->answers; a < lookup->answers + lookup->count; a++) {
-        for (size_t i = 0; a->is_good && i < a->info.absent.count; i++) {
+        for (size_t i = 0; i < a->info.brokers.count; i++)
+            map_put(&seen, a->info.brokers.items[i].name, info);
+    }
+    for (const struct name_answer *a = lookup->answers; a < lookup->answers + lookup->count; a++) {
+        for (size_t i = 0; i < a->info.absent.count; i++) {
             if (map_put(&seen, a->info.absent.items[i].name, info)) continue;
             struct route_broker *group = ADD(admin_arena(lookup->admin), info->absent);
             if (group) *group = a->info.absent.items[i];
@@ -81,6 +83,7 @@ static err_t unite(struct name_lookup *lookup)
     for (size_t i = 0; i < lookup->count; i++) {
         if (lookup->answers[i].is_good) views[count++] = lookup->answers[i].view;
     }
+    if (lookup->route && lookup->info) list_absent(lookup, lookup->info);
     if (!count) return failure_of(lookup);
     struct cluster_view all = views[0];
     err_t e = count > 1 ? cluster_view_merge(views, count, arena, &all) : NULL;
@@ -105,11 +108,19 @@ static void finish(void *ctx)
     lookup->done(lookup->ctx, unite(lookup));
 }
 
+static err_t decode_info(struct name_answer *answer, struct slice body)
+{
+    struct arena *arena = admin_arena(answer->lookup->admin);
+    err_t e = bean_decode(&cluster_info_bean, body, arena, "cluster info", &answer->info);
+    if (e) answer->info = (struct cluster_info){0};
+    return e;
+}
+
 static err_t decode(struct name_answer *answer, struct slice body)
 {
     struct arena *arena = admin_arena(answer->lookup->admin);
     if (answer->lookup->route) return topic_route_decode(body, arena, &answer->view.route);
-    err_t e = bean_decode(&cluster_info_bean, body, arena, "cluster info", &answer->info);
+    err_t e = decode_info(answer, body);
     answer->view.route.brokers.items = answer->info.brokers.items;
     answer->view.route.brokers.count = answer->info.brokers.count;
     return e;
@@ -146,6 +157,28 @@ static void on_answer(void *ctx, err_t e, struct slice body)
     }
 }
 
+static void on_info_for_route(void *ctx, err_t e, struct slice body)
+{
+    struct name_answer *answer = ctx;
+    err_drop(e ? e : decode_info(answer, body), "the route is of use without the list");
+    if (!--answer->lookup->waiting) finish(answer->lookup);
+}
+
+static struct request info_request(struct cluster_info_header *header)
+{
+    *header = (struct cluster_info_header){.with_absent = true};
+    header_set(header, cluster_info, with_absent);
+    return (struct request){REQUEST_GET_BROKER_CLUSTER_INFO, &cluster_info_kind, header};
+}
+
+static void ask_info_for_route(struct name_answer *answer, struct slice address)
+{
+    struct cluster_info_header header;
+    struct request request = info_request(&header);
+    answer->lookup->waiting++;
+    admin_ask(answer->lookup->admin, address, &request, on_info_for_route, answer);
+}
+
 static void start(struct name_lookup wanted, const struct request *request)
 {
     struct name_lookup *lookup = admin_take(wanted.admin, sizeof *lookup);
@@ -159,25 +192,65 @@ static void start(struct name_lookup wanted, const struct request *request)
     for (struct slice rest = all; slice_split(&rest, ';', &address);) {
         if (!slice_trim(address).n) continue;
         answer->lookup = lookup;
+        if (lookup->route && lookup->info) ask_info_for_route(answer, slice_trim(address));
         admin_ask(lookup->admin, slice_trim(address), request, on_answer, answer++);
     }
     if (!--lookup->waiting) finish(lookup);
 }
 
 void admin_find_route(struct admin *admin, struct slice topic, struct topic_route *out,
-                      admin_looked_up *done, void *ctx)
+                      struct cluster_info *out_info, admin_looked_up *done, void *ctx)
 {
     struct route_header header = {.topic = topic, .accept_standard_json_only = true};
     header_set(&header, route, accept_standard_json_only);
-    start((struct name_lookup){admin, topic, .route = out, .done = done, .ctx = ctx},
+    start((struct name_lookup){admin, topic, out, out_info, done, ctx},
           &(struct request){REQUEST_GET_ROUTEINFO_BY_TOPIC, &route_kind, &header});
 }
 
 void admin_list_brokers(struct admin *admin, struct cluster_info *out, admin_looked_up *done,
                         void *ctx)
 {
-    struct cluster_info_header header = {.with_absent = true};
-    header_set(&header, cluster_info, with_absent);
-    start((struct name_lookup){admin, .info = out, .done = done, .ctx = ctx},
-          &(struct request){REQUEST_GET_BROKER_CLUSTER_INFO, &cluster_info_kind, &header});
+    struct cluster_info_header header;
+    struct request request = info_request(&header);
+    start((struct name_lookup){admin, .info = out, .done = done, .ctx = ctx}, &request);
+}
+
+static bool may_be_missing(const struct topic_route *route, const struct route_broker *group)
+{
+    bool shares_cluster = !route->brokers.count;
+    for (size_t i = 0; i < route->brokers.count; i++) {
+        if (slice_eq(route->brokers.items[i].name, group->name)) return false;
+        shares_cluster |= slice_eq(route->brokers.items[i].cluster, group->cluster);
+    }
+    return shares_cluster;
+}
+
+struct admin_failures admin_groups_down(struct admin *admin, const struct cluster_info *info,
+                                        const struct topic_route *route, struct admin_broker only)
+{
+    struct admin_failures down = {0};
+    for (size_t i = 0; i < info->absent.count; i++) {
+        const struct route_broker *group = &info->absent.items[i];
+        if (only.cluster.n && !slice_eq(only.cluster, group->cluster)) continue;
+        if (only.name.n && !slice_eq(only.name, group->name)) continue;
+        if (route && !may_be_missing(route, group)) continue;
+        struct admin_failure *failure = ADD(admin_arena(admin), down.list);
+        if (!failure) break;
+        *failure = (struct admin_failure){
+            {group->cluster, group->name, route_master_named(group, 1, group->name)},
+            SLICE("it is down, so the result leaves out whatever it holds"),
+            .silent = true,
+            .is_warning = true};
+    }
+    return down;
+}
+
+err_t admin_add_down_to_error(const struct admin_failures *down, err_t e)
+{
+    enum err_code code = err_code(e);
+    bool is_missing =
+        code == ERR_NOT_FOUND || code == ERR_TOPIC_NOT_FOUND || code == ERR_GROUP_NOT_FOUND;
+    if (!is_missing || !down->list.count) return e;
+    return err_in(e, "without broker %.*s, which is down",
+                  SLICE_ARG(down->list.items[0].broker.name));
 }

@@ -140,7 +140,7 @@ static void collect_result(struct admin_run *run)
     const struct invocation *in = &run->in;
     if (in->job) {
         run->result.outcome = &in->job->outcome;
-        run->result.failures = in->job->failures;
+        run->result.failures = job_shown_failures(in->job);
         run->result.is_bad = in->job->bad;
         return;
     }

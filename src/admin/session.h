@@ -85,6 +85,7 @@ struct masters {
     BEAN_LIST(struct master) list;
     /* One slave or follower of each broker group that has the topic and no master. */
     BEAN_LIST(struct admin_broker) masterless;
+    struct admin_failures left_out; /* See admin_groups_down(). */
 };
 
 /* e NULL: there is at least one. Takes e. */
@@ -92,6 +93,8 @@ typedef void masters_found(void *ctx, err_t e, const struct masters *m);
 
 /* Of a topic, or all (p NULL); the one broker of the options, if it is given there. Errors: TOPIC_NOT_FOUND, NOT_FOUND (no master). */
 void find_masters(struct admin *a, struct slice topic, masters_found *found, void *ctx);
+/* Adds a failure unless its broker group has one already. */
+void admin_note_once(struct admin *a, struct admin_failure failure, struct admin_failures *to);
 /* Adds the failure that a broker group has no master, unless the group has one already. */
 void admin_note_masterless(struct admin *a, struct admin_broker group, struct admin_failures *to);
 

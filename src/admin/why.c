@@ -153,6 +153,7 @@ static void on_masters(void *ctx, err_t e, const struct masters *m)
     }
     if (!e && q->queue) e = choose(q, m, &chosen);
     if (q->queue || q->request.code == REQUEST_WHY_SEND) chosen.masterless.count = 0;
+    if (q->queue) chosen.left_out.list.count = 0;
     if (e) admin_end(q->admin, e);
     else sweep_begin(q->admin, &chosen, &q->request, &q->out->failures, on_reason, on_all_reasons, q);
 }

@@ -8,6 +8,7 @@ static void on_done(struct job *j) { broker_end_changes(j, "done"); }
 
 static void ask_code(struct job *j, int32_t code)
 {
+    j->changes_all_groups = true;
     struct request r = {.code = code};
     job_ask_all(j, &r, on_done);
 }
@@ -171,6 +172,7 @@ static void cold_info(struct job *j) { job_brokers(j, ask_cold); }
 
 static void ask_body(struct job *j, int32_t code, struct slice body)
 {
+    j->changes_all_groups = true;
     struct request r = {.code = code, .body = body};
     job_ask_all(j, &r, on_done);
 }
@@ -192,6 +194,7 @@ static void remove_cold(struct job *j) { job_brokers(j, ask_remove_cold); }
 
 static void ask_read_mode(struct job *j)
 {
+    j->changes_all_groups = true;
     struct request r = {.code = REQUEST_SET_COMMITLOG_READ_MODE, .kind = &read_mode_kind, .header = j->state};
     job_ask_all(j, &r, on_done);
 }

@@ -10,6 +10,7 @@ static void on_switched(struct job *j) { broker_end_changes(j, "timer engine swi
 
 static void ask_switch(struct job *j)
 {
+    j->changes_all_groups = true;
     struct request r = {.code = REQUEST_SWITCH_TIMER_ENGINE, .kind = &switch_timer_kind, .header = j->state};
     job_ask_all(j, &r, on_switched);
 }

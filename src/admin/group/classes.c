@@ -323,6 +323,13 @@ static void add_drop_losses(struct job *j, const struct class_report *all)
 
 static void check_drop(struct job *j)
 {
+    const struct merged_class *c = j->state;
+    struct members down = rollout_down_members(j);
+    struct loss loss = {
+        "unconsumed", .messages = -1,
+        .text = SLICE("may give up an unknown number of messages (not counted: it is down)")};
+    for (size_t i = 0; i < down.list.count; i++)
+        add_drop_loss(j, &(struct reply){.broker = down.list.items[i].broker}, &c->report, loss);
     loss_check(j, ask_drop);
 }
 

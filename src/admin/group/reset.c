@@ -41,6 +41,7 @@ static struct reset_offset_header *new_reset(struct job *j)
     struct reset_offset_header *h = job_take(j, sizeof *h);
     *h = (struct reset_offset_header){.group = group_name(j), .topic = slice_trim(job_param(j, "topic")), .is_force = true, .timestamp = -1};
     j->state = h;
+    j->changes_all_groups = true;
     return h;
 }
 
@@ -209,6 +210,7 @@ static void ask_source(struct job *j) { group_ask_progress(j, slice_trim(job_par
 
 static void clone_offsets(struct job *j)
 {
+    j->changes_all_groups = true;
     if (slice_eq(slice_trim(job_param(j, "srcGroup")), slice_trim(job_param(j, "destGroup"))))
         job_fail(j, err_new(ERR_USAGE, "the source and destination groups are the same"));
     else job_topic_masters(j, slice_trim(job_param(j, "topic")), ask_source);

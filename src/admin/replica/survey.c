@@ -45,6 +45,7 @@ err_t replica_survey_choose(struct job *job)
 
 static void ask_chosen(struct job *job)
 {
+    job->left_out.list.count = 0; /* These commands report on the chosen groups themselves. */
     err_t e = replica_survey_choose(job);
     if (e)
         job_fail(job, e);

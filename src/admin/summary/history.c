@@ -25,7 +25,7 @@ static void report(struct job *job)
     }
     if (!count && !job->failures.list.count && job->absent.list.count) {
         const struct reply *lack = job->replies.list.items[0];
-        job_fail(job, absent_add_to_error(job, err_new(lack->code, "%.*s", SLICE_ARG(lack->text))));
+        job_fail(job, err_new(lack->code, "%.*s", SLICE_ARG(lack->text)));
         return;
     }
     job_report_absent(job);

@@ -129,8 +129,9 @@ static void on_progress(void *ctx, int64_t done, int64_t total)
 static struct admin_error find_error(const struct admin_result *result)
 {
     if (result->error.kind) return result->error;
-    if (result->failures.list.count) {
-        const struct admin_failure *first = &result->failures.list.items[0];
+    for (size_t i = 0; i < result->failures.list.count; i++) {
+        const struct admin_failure *first = &result->failures.list.items[i];
+        if (first->is_warning) continue;
         return admin_classify_error(first->silent ? ERR_NETWORK : ERR_REFUSED, first->text);
     }
     if (!result->is_bad) return (struct admin_error){ADMIN_ERROR_NONE};

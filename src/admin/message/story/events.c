@@ -352,7 +352,8 @@ void story_report(struct job *j)
     outcome_text(&j->outcome, SLICE("topic"), s->topic);
     outcome_text(&j->outcome, SLICE("msgId"), s->key);
     outcome_flag(&j->outcome, "complete",
-                 !s->is_partial && !j->failures.list.count && !j->masterless.list.count);
+                 !s->is_partial && !j->failures.list.count && !j->masterless.list.count &&
+                     !j->left_out.list.count);
     put_events(j, &t);
     job_end(j);
 }
