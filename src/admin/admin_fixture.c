@@ -54,6 +54,9 @@ static struct line next_line(struct server *s, int32_t request)
         }
         found = &s->lines[i];
     }
+    /* It accompanies the lookup of a route, which must work without it. */
+    if (!found && request == REQUEST_GET_BROKER_CLUSTER_INFO)
+        return (struct line){request, RESPONSE_SYSTEM_ERROR, "the script has no list of brokers"};
     if (!found) print_error("nobody thought of request %d\n", request);
     EXPECT(found);
     return *found;

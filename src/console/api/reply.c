@@ -105,14 +105,19 @@ static void add_file_name(struct http_call *call, struct slice name, const char 
     buf_done(&value);
 }
 
-static void send_csv(struct http_call *call, const struct api_rows *rows, size_t failure_count)
+static void add_failure_count(struct http_call *call, size_t failure_count)
 {
     struct buf text = BUF_EMPTY;
     buf_put_i64_text(&text, (int64_t)failure_count);
     http_add_header(call, "Skylark-Failures", buf_slice(&text));
+    buf_done(&text);
+}
+
+static void send_csv(struct http_call *call, const struct api_rows *rows, size_t failure_count)
+{
+    add_failure_count(call, failure_count);
     add_file_name(call, slice_text(rows->table->name), "csv");
     http_reply(call, 200, "text/csv; charset=utf-8", buf_slice(&rows->csv));
-    buf_done(&text);
 }
 
 /* A message's body, or a group's dead letters. */
@@ -158,6 +163,7 @@ void api_send_result(struct http_call *call, const struct api_input *input, stru
         return;
     }
     if (route->kind == API_DOWNLOAD) {
+        add_failure_count(call, result->failures.list.count);
         send_download(call, input, result->outcome->bytes);
         return;
     }
