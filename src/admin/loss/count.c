@@ -32,7 +32,8 @@ static bool may_take_messages(const struct loss_change *c)
 void loss_add_change(struct job *j, struct loss_change change)
 {
     struct job_losses *all = losses_of(j);
-    if (!may_take_messages(&change) && !change.sets_read_queues) return;
+    bool may_hide = change.sets_read_queues || change.write_queues || change.forbids_reading;
+    if (!may_take_messages(&change) && !may_hide) return;
     /* Each writer's copy of the group leads here. */
     for (size_t i = 0; change.lite_group.p && i < all->changes.count; i++) {
         const struct loss_change *known = &all->changes.items[i].change;
@@ -67,6 +68,7 @@ void loss_add_topic(struct job *j, const struct topic_config *edited)
     struct loss_change c = {edited->name, .sets_read_queues = true, edited->read_queues,
                             edited->write_queues};
     c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count, SLICE(""));
+    c.forbids_reading = !(edited->perm & PERM_READ);
     if (c.topic.n) loss_add_change(j, c);
 }
 
@@ -285,6 +287,7 @@ static void read_counts(struct job *j)
             continue;
         }
         note_answer((struct counted_change *)(*r)->tag, report.keeps_less);
+        if (report.shortened.n) loss_print_notice(j, report.shortened);
         for (size_t k = 0; k < report.rows.count; k++)
             add_row(j, &(*r)->broker, &report.rows.items[k]);
         for (size_t k = 0; k < report.notes.count; k++)
@@ -299,6 +302,7 @@ static struct request preview_request(struct job *j, const struct loss_change *c
     struct change_preview body = {
         c->attributes,       c->settings,    c->unset_keys,   c->deletes_topic,
         c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
+    body.forbids_reading = c->forbids_reading;
     body.pulling_group = c->pulling_group;
     body.binds_lite_topic = c->lite_group.p;
     body.cleans_unused_topics = c->cleans_unused_topics;
