@@ -270,6 +270,15 @@ static void add_drop_loss(struct job *j, const struct reply *r, const struct cla
     loss_append(j, loss);
 }
 
+static struct loss waiting_loss(struct job *j, int64_t at_most)
+{
+    struct slice count =
+        at_most < 0 ? SLICE("an unknown number of") : job_text(j, "at most %" PRId64, at_most);
+    struct slice text = job_text(
+        j, "gives up %.*s messages that wait for a delay, a retry or a commit", SLICE_ARG(count));
+    return (struct loss){"waiting", .text = text, .messages = at_most};
+}
+
 static void add_drop_counts(struct job *j, const struct reply *r, const struct class_report *c,
                             struct class_drop_count count)
 {
@@ -289,6 +298,8 @@ static void add_drop_counts(struct job *j, const struct reply *r, const struct c
                                                      " messages that are in flight or were not "
                                                      "checked",
                                                      count.unchecked)});
+    if (!count.is_counted) count.waiting = -1;
+    if (count.waiting && !has_heir) add_drop_loss(j, r, c, waiting_loss(j, count.waiting));
     struct slice text =
         has_heir || count.inherited
             ? job_text(j,
