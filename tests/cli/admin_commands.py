@@ -330,7 +330,7 @@ REFUSED = [
 MOVED = r"group \w+ (skips|repeats) \d+ messages? of topic Orders on b-1"
 MOVES = "group reset-offset", "group clone", "resetOffsetByTime", "skipAccumulatedMessage", "cloneGroupOffset"
 WARNINGS = {
-    "group drop-class": r"class \w+ on b-1 gives up 1 of its stored messages\n.* has no heir, .*",
+    "group drop-class": r"class \w+ on b-1 gives up 1 of its stored messages\n.* at most \d+ messages that wait .*\n.* has no heir, .*",
     "acl update": "user alice loses Pub, Sub on Topic:Orders",
     **dict.fromkeys(["acl delete", "deleteAcl"], r"user \w+ loses Pub on Topic:T"),
     **dict.fromkeys(["user update", "user delete", "deleteUser"], r"user \w+ loses all rights"),
