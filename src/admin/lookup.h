@@ -11,8 +11,8 @@
 /* Takes `e`: TOPIC_NOT_FOUND, BODY, a refusal, or why no name server answers. */
 typedef void admin_looked_up(void *ctx, err_t e);
 
-/* Both use admin_pause(), and fill `out`, in the admin's arena, before `done` runs. Unless `out_info`
- * is NULL, its `absent` is filled in the same round trip, even if the topic is unknown. */
+/* Both use admin_pause(), and fill `out`, in the admin's arena, before `done` runs. `out_info` may
+ * be NULL. Its `absent` is filled in the same round trip, even if the topic is unknown. */
 void admin_find_route(struct admin *admin, struct slice topic, struct topic_route *out,
                       struct cluster_info *out_info, admin_looked_up *done, void *ctx);
 void admin_list_brokers(struct admin *admin, struct cluster_info *out, admin_looked_up *done,
