@@ -100,4 +100,8 @@ struct admin_command_info admin_describe_command(const char *command);
 /* Describes the commands in the order of --help, counted from 0. */
 struct admin_command_info admin_describe_command_at(size_t i);
 
+/* As admin_check_definitions_file(), and appends that broker's settings as a properties text. */
+err_t definitions_file_settings(const struct admin_call *call, const struct slice *paths,
+                                size_t count, struct slice broker_name, struct buf *out) MUST_CHECK;
+
 #endif

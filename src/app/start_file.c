@@ -1,6 +1,5 @@
 #include "app/start_file.h"
 
-#include "admin/definitions_file/check_file.h"
 #include "admin/run.h"
 #include "app/admin_environment.h"
 #include "app/host.h"

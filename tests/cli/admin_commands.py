@@ -372,6 +372,8 @@ def admin_runs_each_command(folder):
         expected_err = f"skylark admin {name}: warning: {WARNINGS[name]}\n" if name in WARNINGS else ""
         if name in MOVES and "--to beginning --dry-run" not in line:
             expected_err = f"skylark admin {name}: warning: {MOVED}\n"
+        if name == "group list":
+            expected_err = "skylark admin group list: note: lag is what waits; .*\n"
         assert status == 0 and re.fullmatch(expected_err, err) and part in out, (line, status, out, err)
         skylark.remove_plans(out)
         status, text, err = call(*world.words(line), "-n", world.namesrv, "--json")

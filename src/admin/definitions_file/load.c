@@ -1,7 +1,7 @@
 /* load.c: reads several files, directories and standard input as one definitions file. */
-#include "admin/definitions_file/check_file.h"
 #include "admin/definitions_file/file.h"
 
+#include "admin/run.h"
 #include "base/config/properties_file.h"
 #include "base/text.h"
 #include "os/file.h"

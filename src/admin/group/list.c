@@ -114,7 +114,7 @@ static void explain_figures(struct job *j)
         const struct table *t = j->outcome.items.items[i].table;
         if (!t || strcmp(t->name, "groups") || !figures_differ(t)) continue;
         command_complain(in, "note", "lag is what waits; diffTotal is mqadmin's figure, which counts expired messages "
-                         "but not unreadable queues", "see 'skylark admin why group GROUP'");
+                         "but not unreadable queues or topics without an offset", "see 'skylark admin why group GROUP'");
     }
     listings_end_with_state(j);
 }
