@@ -329,6 +329,11 @@ REFUSED = [
 # The commands whose lines take something away. All others print nothing on standard error.
 MOVED = r"group \w+ (skips|repeats) \d+ messages? of topic Orders on b-1"
 MOVES = "group reset-offset", "group clone", "resetOffsetByTime", "skipAccumulatedMessage", "cloneGroupOffset"
+REMARKS = {
+    "group list": "note: lag is what waits; .*",
+    "topic update {topic} --read-queue-nums 3": "warning: .* 8 write queues but 3 read queues; .*",
+    "updateBrokerConfig -c DefaultCluster -k fileReservedTime -v 72": "note: retention of the broker: 73h -> 3d",
+}
 WARNINGS = {
     "group drop-class": r"class \w+ on b-1 gives up 1 of its stored messages\n.* at most \d+ messages that wait .*\n.* has no heir, .*",
     "acl update": "user alice loses Pub, Sub on Topic:Orders",
@@ -372,8 +377,8 @@ def admin_runs_each_command(folder):
         expected_err = f"skylark admin {name}: warning: {WARNINGS[name]}\n" if name in WARNINGS else ""
         if name in MOVES and "--to beginning --dry-run" not in line:
             expected_err = f"skylark admin {name}: warning: {MOVED}\n"
-        if name == "group list":
-            expected_err = "skylark admin group list: note: lag is what waits; .*\n"
+        if line in REMARKS:
+            expected_err = f"skylark admin {name}: {REMARKS[line]}\n"
         assert status == 0 and re.fullmatch(expected_err, err) and part in out, (line, status, out, err)
         skylark.remove_plans(out)
         status, text, err = call(*world.words(line), "-n", world.namesrv, "--json")
