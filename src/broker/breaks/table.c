@@ -66,10 +66,9 @@ void break_table_remove(struct break_table *table, struct topic_break *point)
 
 static void forget_at_limit(struct break_table *table, struct topic_break *point)
 {
-    log_often(
-        "topic.break_forgotten topic=\"%s\" text=\"too many deletions or losses are "
-        "remembered; restart consumers that have not pulled this topic since its oldest one\"",
-        point->topic);
+    log_warn("topic.break_forgotten topic=\"%s\" text=\"too many deletions or losses are "
+             "remembered; restart consumers that have not pulled this topic since its oldest one\"",
+             point->topic);
     break_table_remove(table, point);
 }
 
@@ -147,7 +146,7 @@ struct broadcaster *break_table_add_broadcaster(struct break_table *table, struc
         map_get(&table->broadcasters, key))
         return NULL;
     if (table->broadcasters.count >= BROADCASTERS_MAX) {
-        log_often(
+        log_warn(
             "topic.broadcaster_untracked topic=\"%.*s\" group=\"%.*s\" text=\"too many "
             "broadcasting clients are remembered; add queues only while this one is connected\"",
             SLICE_ARG(topic), SLICE_ARG(group));
