@@ -225,6 +225,18 @@ static bool may_be_missing(const struct topic_route *route, const struct route_b
     return shares_cluster;
 }
 
+static struct slice down_text(struct admin *admin, struct slice group)
+{
+    struct buf text = BUF_EMPTY;
+    buf_printf(&text,
+               "it is down, so the result leaves out whatever it holds; if it is gone for good, "
+               "run 'skylark admin cluster forget %.*s'",
+               SLICE_ARG(group));
+    struct slice copy = slice_of(memcpy(admin_take(admin, text.n), text.p, text.n), text.n);
+    buf_done(&text);
+    return copy;
+}
+
 struct admin_failures admin_groups_down(struct admin *admin, const struct cluster_info *info,
                                         const struct topic_route *route, struct admin_broker only)
 {
@@ -238,7 +250,7 @@ struct admin_failures admin_groups_down(struct admin *admin, const struct cluste
         if (!failure) break;
         *failure = (struct admin_failure){
             {group->cluster, group->name, route_master_named(group, 1, group->name)},
-            SLICE("it is down, so the result leaves out whatever it holds"),
+            down_text(admin, group->name),
             .silent = true,
             .is_warning = true};
     }

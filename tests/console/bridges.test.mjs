@@ -276,7 +276,9 @@ test("pass_the_checks_of_every_page", async (t) => {
   async function tour(options, own, onlyPages = []) {
     const tab = await t.tab(cluster, options);
     const methods = new Set();
-    tab.page.on("request", (request) => methods.add(request.method()));
+    tab.page.on("request", (request) => {
+      if (!request.url().includes("dryRun=true")) methods.add(request.method());
+    });
     const dialogs = [alerts, placeholders, ...own];
     const count = await checkPages(tab, { names, pages: [...dialogs, ...onlyPages], dialogs });
     assert.deepEqual([...methods], ["GET"]);

@@ -64,7 +64,9 @@ test("shows_commands_that_work_and_no_button_changes_anything_unasked", async (t
   assert.ok(before.offsets.some(([stored, consumed]) => stored > consumed));
   const tab = await t.tab(cluster);
   const methods = new Set();
-  tab.page.on("request", (request) => methods.add(request.method()));
+  tab.page.on("request", (request) => {
+    if (!request.url().includes("dryRun=true")) methods.add(request.method());
+  });
   const failingIfShown = async () =>
     (await checks.shownCommands(tab)).length ? failingCommands(tab) : [];
   await checkPages(tab, { pages: [failingCommands], dialogs: [failingIfShown] });
