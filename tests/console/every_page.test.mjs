@@ -97,6 +97,8 @@ test("keeps_markup_in_every_text_field_as_text", async (t) => {
     }
     await scope.locator("form").evaluateAll((all) => all.map((form) => form.requestSubmit()));
     await tab.settle();
+    const consent = page.getByRole("button", { name: "Change anyway" });
+    if (await consent.count()) await consent.click().then(() => tab.settle());
     return placeholders(tab);
   }
   await checkPages(tab, { dialogs: [submitMarkup] });

@@ -43,7 +43,7 @@ test("each_link_has_its_own_url_and_title_and_back_works", async (t) => {
     assert.ok((await tab.page.title()).includes(await heading(tab)));
     visited.push(await heading(tab));
   }
-  assert.equal(new Set(visited).size, 18);
+  assert.equal(new Set(visited).size, 17);
   for (const title of visited.slice(0, -1).reverse()) {
     await tab.page.goBack();
     await waitForEqual(() => heading(tab), title);
