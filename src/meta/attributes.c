@@ -227,7 +227,7 @@ static err_t rewrite_one(enum attributes_of of, struct slice edit, struct arena 
     struct pair p = {.value = edit};
     text_skip_nocase(&p.value, "+");
     slice_split(&p.value, '=', &p.key);
-    if (!p.value.n || edit.p[0] == '-') {
+    if (!p.key.n || !p.value.n || contains(p.key, '-')) {
         buf_printf(out, "%.*s", SLICE_ARG(edit));
         return NULL;
     }
