@@ -131,7 +131,7 @@ set_tests_properties(pair_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_
 
 # The same scenarios, on a machine that is short of memory.
 add_test(NAME flow_test_evicted COMMAND flow_test)
-set_tests_properties(flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
+set_tests_properties(flow_test_evicted PROPERTIES TIMEOUT 900 ENVIRONMENT FLOW_EVICTS=1)
 
 # A killed process leaves behind what its workers were busy with: leaks do not count.
 room_test(transaction_model

@@ -220,9 +220,8 @@ static void change_one(struct run *r)
     struct place *p = any_out(r);
     if (!p) return;
     struct popped_message old = p->message;
-    bool in_time = now(r) + 20 < p->until_ms;
     int32_t code = pop_change(r->f, "G", &p->message, draw(r, 6000));
-    if (in_time) EXPECT_EQ(code, RESPONSE_SUCCESS);
+    if (now(r) < p->until_ms) EXPECT_EQ(code, RESPONSE_SUCCESS);
     if (code != RESPONSE_SUCCESS) return;
     p->until_ms = receipt_handle_ends_ms(&p->message.handle);
     keep_stale(r, &old);
