@@ -7,6 +7,7 @@
 #include "broker/definitions/home.h"
 #include "broker/feature_table.h"
 #include "broker/registration.h"
+#include "broker/start/new_queues.h"
 #include "broker/write_gate.h"
 #include "meta/names.h"
 
@@ -183,6 +184,7 @@ static void step(void *ctx)
     if (d->owes_step) FEATURES_CALL(b->features, drain_step, b);
     d->owes_step = drain_state(b) != DRAIN_ACTIVE;
     if (drain_state(b) == DRAIN_ACTIVE) {
+        new_queues_review_holds(b);
         if (!step_removals(d)) timer_stop(b->tasks, &d->step);
     } else if (drain_state(b) != DRAIN_REMOVED && begin_round(d)) {
         drain_advance(d);

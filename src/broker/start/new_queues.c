@@ -232,12 +232,14 @@ void handle_broadcast_consumers(struct broker *b, struct call *call)
 
 /* --- rounds --- */
 
-/* Keys of an ordered topic move only with its layout. */
+/* Keys of an ordered topic move only with its layout. A group that drains counts on the others to
+ * take the sends (DR1). */
 static bool can_hold(struct broker *b, struct slice name, const struct grown_topic *grown)
 {
     const struct topic *topic = topics_find(b->topics, name);
     return topic && grown->may_hold && !topic_config_is_keyed(&topic->config) &&
-           !layout_find(b, name) && is_recent(b, grown);
+           !layout_find(b, name) && is_recent(b, grown) &&
+           (grown->first_queue || !drain_is_under_way(b));
 }
 
 static void set_held(struct broker *b, struct slice name, struct grown_topic *grown, bool is_held)
@@ -254,6 +256,18 @@ static void set_held(struct broker *b, struct slice name, struct grown_topic *gr
                  grown->first_queue);
     topics_touch(b->topics); /* Name servers take a topic only with a new data version. */
     registration_topic_changed(feature_registration(b), &(struct topic_config){.name = name});
+}
+
+void new_queues_review_holds(struct broker *b)
+{
+    const struct new_queues *all = feature_new_queues(b);
+    const struct map_entry *entry;
+    for (size_t at = 0; all && (entry = map_next(&all->topics, &at));) {
+        struct grown_topic *grown = entry->value;
+        if (!grown->is_held || can_hold(b, entry->key, grown)) continue;
+        grown->may_hold = grown->has_late_consumer = false;
+        set_held(b, entry->key, grown, false);
+    }
 }
 
 static void take_consumers(struct broker *b, const struct kv_table *table)

@@ -7,3 +7,4 @@ target_link_options(resizing_sim PRIVATE
   -Wl,--wrap=handle_broadcast_consumers)
 add_test(NAME resizing_sim COMMAND resizing_sim 1 1)
 add_test(NAME resizing_sim_broadcast COMMAND resizing_sim 8 1)
+add_test(NAME resizing_sim_held_successor COMMAND resizing_sim 392 1)
