@@ -96,6 +96,7 @@ TEST(large_tables, the_progress_of_all_groups_follows_changes_and_counts_nothing
     struct broker_progress all;
     flow_send(flow, "T0", 0, "TAGS=a", "x");
     flow_send(flow, "T3999", 0, "TAGS=a", "x");
+    sim_process_freeze(flow->process, true); /* The changes must not arrive after the reply. */
     int32_t slow = begin(flow, REQUEST_GET_BROKER_CONSUME_STATS, "isOrder=false");
     begin(flow, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T3999");
     for (int i = 0; i < 100; i++) { /* The table of groups is rehashed at 4,096. */
@@ -103,6 +104,8 @@ TEST(large_tables, the_progress_of_all_groups_follows_changes_and_counts_nothing
         snprintf(fields, sizeof fields, "group=H%d", i);
         begin(flow, REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, fields);
     }
+    sim_run_for(flow->sim, 100);
+    sim_process_freeze(flow->process, false);
     EXPECT_OK(bean_decode(&broker_progress_bean, await_success(flow, slow), &flow->arena,
                           "progress", &all));
     size_t rows = 0;
