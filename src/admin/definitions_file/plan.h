@@ -86,7 +86,7 @@ bool file_setting_keeps_less(const struct file_plan *plan, const struct file_cha
 /* Appends the time in force before and after a creation or update that sets or removes one. */
 void file_put_retention(const struct file_plan *plan, const struct file_change *c, struct buf *out);
 
-/* records.c: gives each writer its history. Without plan->source, both functions only call `next`. */
+/* records.c: gives each writer its history. Without plan->source, both only call `next`. */
 void file_read_history(struct job *j, job_phase *next);
 /* Records the file if plan->is_sent, and otherwise what an interrupted apply needs to continue. */
 void file_save_history(struct job *j, job_phase *next);
