@@ -22,7 +22,7 @@ struct job_losses {
 };
 
 struct job_losses *losses_of(struct job *j);
-/* Writes the text to the standard error, once. It is no loss, so nobody is asked. */
+/* Writes the text to the standard error, once. It is no loss, and needs no consent. */
 void loss_print_notice(struct job *j, struct slice text);
 
 #endif
