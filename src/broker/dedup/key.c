@@ -141,6 +141,9 @@ static void read_properties(struct dedup_hasher *hasher, const struct dedup_cont
     struct slice *values = out->values;
     if (values[ID_MARK].n && dedup_mark_is_copied(values[ID_MARK], values[OWN_ID], m->is_request))
         values[OWN_ID] = SLICE("");
+    /* A query's result is the stored record, which may have no mark. */
+    if (m->is_request && values[REGION].n && !values[RECEIVED].n && !values[ID_MARK].n)
+        values[OWN_ID] = SLICE("");
     /* All consumers of a message have its message id, so that does not identify their sends. */
     if (values[RECEIVED].n || (m->is_request && values[REGION].n)) values[UNIQUE_KEY] = SLICE("");
 }

@@ -9,6 +9,7 @@
 #define SKYLARK_BROKER_INTAKE_DEDUP_MARK_H
 
 #include "base/buf.h"
+#include "base/pin.h"
 
 /* Returns whether the DEDUP_ID of a send request, or else of a record, is another message's. */
 bool dedup_mark_is_copied(struct slice mark, struct slice id, bool is_request);
@@ -17,5 +18,8 @@ bool dedup_mark_is_copied(struct slice mark, struct slice id, bool is_request);
 void dedup_mark_put(struct buf *properties);
 /* Appends a well-formed batch body with each message marked. */
 void dedup_mark_put_batch(struct slice body, struct buf *out);
+/* Replaces whole records on their way to a consumer by a marked copy, if any of them lacks its
+ * mark. That happens if another broker stored it, or if it was too large. */
+void dedup_mark_records(struct pinned *records);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/lite/lite_state.h"
 #include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
@@ -307,6 +308,7 @@ static void answer(struct lite_poll *p, int32_t code)
                        (int64_t)p->messages, (int64_t)p->body.n);
     struct pinned body = {buf_slice(&p->body), free, p->body.p};
     size_t parts = p->body.n > 0;
+    dedup_mark_records(&body);
     call_reply_pinned(p->call, code, parts ? "FOUND" : "NO_MESSAGE_IN_QUEUE", &pop_lite_reply_kind, &reply, &body, parts);
     if (parts) p->body = BUF_EMPTY;
     poll_free(p);

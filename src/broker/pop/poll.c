@@ -3,6 +3,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/lite/lite.h"
 #include "broker/pop/poll_memory.h"
 #include "broker/pop/pop_state.h"
@@ -185,6 +186,7 @@ static void answer(struct poll *poll, int32_t code)
     size_t parts = poll->body.n > 0;
     const char *why_empty = poll->lacks_memory ? "the server is short of memory (memoryBudgetBytes)" : "NO_MESSAGE_IN_QUEUE";
     call_memory_done(&poll->memory);
+    dedup_mark_records(&body);
     call_reply_pinned(poll->call, code, parts ? "FOUND" : why_empty, &pop_reply_kind, &reply, &body, parts);
     if (parts) poll->body = BUF_EMPTY;
 }

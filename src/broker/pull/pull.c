@@ -8,6 +8,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/intake/traffic.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/pull/pull_filter.h"
@@ -248,6 +249,7 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
     store_attach_files(b->store, r);
     if (rarely(topic_name_is_dead_letter(h->topic)) && r->slices && counts_own_attempts(b, call, h))
         restart_attempts(r);
+    for (size_t i = 0; i < r->slices; i++) dedup_mark_records(&r->slice[i]);
     call_reply_pinned(call, code, remark, &pull_reply_kind, &reply, r->slice, r->slices);
 }
 

@@ -1,6 +1,9 @@
 /* Sends that look like retries and are none: reused message objects, and consumed messages. */
+#include "broker/state.h"
 #include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "codec/stored/reserved_properties.h"
+#include "flow/consuming/pop_kit.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/replication/pair_kit.h"
 #include "flow/sending/dedup_kit.h"
@@ -245,19 +248,98 @@ TEST(dedup_reuse, two_half_messages_of_one_send_are_delivered_once)
     }
 }
 
-/* Sends to T, with the user's properties of the last message of `topic`, and with `more`. */
-static struct sent send_on(struct flow *f, const char *topic, const char *more, const char *body)
+/* Sends to T, with the user's properties of `m`, and with `more`. */
+static struct sent send_copy(struct flow *f, const struct message *m, const char *more,
+                             const char *body)
 {
-    struct pulled pulled = flow_pull(f, topic, 0, 0, "*");
     struct send_header h = flow_send_fields("T", 0);
     struct buf properties = BUF_EMPTY;
-    properties_put_except(&properties, pulled.messages[pulled.count - 1].properties,
-                          property_is_reserved);
+    properties_put_except(&properties, m->properties, property_is_reserved);
     buf_put_slice(&properties, flow_properties(more));
     h.properties = buf_slice(&properties);
     struct sent sent = flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &h, slice_text(body));
     buf_done(&properties);
     return sent;
+}
+
+static struct sent send_on(struct flow *f, const char *topic, const char *more, const char *body)
+{
+    struct pulled pulled = flow_pull(f, topic, 0, 0, "*");
+    return send_copy(f, &pulled.messages[pulled.count - 1], more, body);
+}
+
+/* Stores it as a Java broker does. */
+static void store_unmarked(struct flow *f, struct message m)
+{
+    struct appended appended;
+    EXPECT_OK(store_append(f->broker->store, &m, 1, STORE_WAIT_DISK, NULL, NULL, &appended));
+    sim_run_for(f->sim, 1000);
+}
+
+TEST(dedup_reuse, an_id_that_was_stored_without_a_mark_is_delivered_with_one)
+{
+    const char *stored[] = {"DEDUP_ID=1", "DEDUP_ID=1;SKYLARK_DEDUP_MARK=0000000000000000p"};
+    for (size_t i = 0; i < 2; i++) {
+        struct flow *f = start_with_window(NULL);
+        flow_send(f, "T", 0, "DEDUP_ID=1", "a");
+        store_unmarked(f, (struct message){.topic = SLICE("T"),
+                                           .body = SLICE("old"),
+                                           .properties = flow_properties(stored[i])});
+        flow_send(f, "T", 0, "", "b");
+        struct pulled pulled = flow_pull(f, "T", 0, 0, "*");
+        struct popped popped = pop_once(f);
+        EXPECT_EQ(popped.count, 3);
+        send_copy(f, &pulled.messages[1], "UNIQ_KEY=c", "pulled");
+        send_copy(f, &popped.messages[1].m, "UNIQ_KEY=d", "popped");
+        flow_send(f, "T", 0, "DEDUP_ID=1", "dropped");
+        flow_send(f, "T", 0, "DEDUP_ID=1;MSG_REGION=r", "queried");
+        EXPECT_TEXT(pair_bodies(f, "T"), "a old b pulled popped queried");
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, the_messages_of_an_unmarked_batch_are_delivered_with_marks)
+{
+    struct flow *f = start_with_window(NULL);
+    struct buf batch = BUF_EMPTY;
+    flow_make_topic_with(f, "Source", 1, "+queue.type=BatchCQ");
+    flow_batch_add(&batch, flow_properties("a=b"), "x");
+    flow_batch_add(&batch, flow_properties("DEDUP_ID=1"), "y");
+    store_unmarked(f, (struct message){.topic = SLICE("Source"),
+                                       .body = buf_slice(&batch),
+                                       .properties = flow_properties("INNER_NUM=2"),
+                                       .batch_topic = true,
+                                       .inner_count = 2,
+                                       .sys_flag = SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP});
+    flow_send(f, "T", 0, "DEDUP_ID=1", "own");
+    struct message m = flow_pull(f, "Source", 0, 0, "*").messages[0];
+    EXPECT(record_body_intact(&m));
+    struct slice rest = m.body;
+    for (bool is_broken; batch_next(&rest, &m, &is_broken);)
+        send_copy(f, &m, "", (char[]){(char)m.body.p[0], 0});
+    EXPECT_TEXT(pair_bodies(f, "T"), "own x y");
+    buf_done(&batch);
+    flow_stop(f);
+}
+
+TEST(dedup_reuse, an_id_is_renamed_only_if_its_mark_does_not_fit)
+{
+    for (size_t spare = 37; spare <= 38; spare++) {
+        struct flow *f = start_with_window(NULL);
+        struct buf text = BUF_EMPTY;
+        buf_put_slice(&text, SLICE("DEDUP_ID\0011\002long\001"));
+        while (text.n < RECORD_PROPERTIES_MAX - spare)
+            buf_put_u8(&text, 'x');
+        store_unmarked(f, (struct message){.topic = SLICE("T"),
+                                           .body = SLICE("x"),
+                                           .properties = buf_slice(&text)});
+        struct slice got = flow_pull(f, "T", 0, 0, "*").messages[0].properties;
+        EXPECT_EQ(properties_get(got, SLICE("SKYLARK_DEDUP_MARK")).n > 0, spare == 38);
+        EXPECT_EQ(properties_get(got, SLICE("DEDUP_ID")).n, spare == 38);
+        EXPECT_EQ(properties_get(got, SLICE("DEDUP-ID")).n, spare == 37);
+        buf_done(&text);
+        flow_stop(f);
+    }
 }
 
 TEST(dedup_reuse, a_copied_dedup_id_does_not_count)
