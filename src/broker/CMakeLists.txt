@@ -76,6 +76,7 @@ room(broker
     classes/report.c
     classes/resolve.c
     classes/retries.c
+    classes/stranded.c
     classes/subscribers.c
     classes/table.c
     dedup/drops.c

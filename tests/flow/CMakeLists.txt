@@ -95,6 +95,7 @@ room_test(group_flow_test
     consuming/classes_kit.c
     consuming/group_kit.c
     consuming/scale_flow.c
+    consuming/stranded_flow.c
     consuming/sticky_flow.c
   USES grpc_world flow_kit admin)
 

@@ -135,6 +135,18 @@ struct transfer {
     /* For heirs: sets the receiver of a message, or NULL. If it returns false, the batch ends. */
     bool (*choose)(const struct transfer *t, const struct message *m, struct slice origin,
                    const struct subscription_class **out);
+    /* For stranded retries, these replace `from`. The reader `cursor` keeps the messages, and `to`
+     * is its class if the group was split. */
+    struct classes *table;
+    struct slice group;
+};
+
+/* A walk over the offset table in search of stranded retries. */
+struct stranded_round {
+    struct timer timer; /* armed while a round is in progress */
+    int64_t opened_ms;  /* monotonic; the broker's start */
+    size_t at;
+    bool has_batch; /* the row at `at` has begun one */
 };
 
 /* The batch that is being copied to a successor or an heir. */
@@ -145,7 +157,8 @@ struct handover {
     struct buf topic;
     struct buf cursor;
     int32_t queue_id;
-    const struct class_group *heirs_of; /* NULL unless the batch is for heirs; only compared */
+    bool is_move;                       /* the cursor is the reader's own offset */
+    const struct class_group *moves_in; /* the classes of that reader, or NULL; only compared */
     int64_t first_offset, next_offset;
     size_t storing;
     bool busy;
@@ -166,6 +179,7 @@ struct classes {
     size_t subscriber_bytes;
     struct class_file file;
     struct handover handover;
+    struct stranded_round stranded;
     struct timer tick;
     bool stopped;
 };
@@ -532,6 +546,17 @@ bool handover_continue_inheritance(const struct subscription_class *class);
 
 /* Ends the succession of the class by the one with this token, or by all if it is 0. */
 void handover_forget(struct subscription_class *class, uint64_t successor);
+
+/* --- stranded.c --- */
+
+/* Begins to look for retries that their reader's consumers do not read, unless that is going on. */
+void stranded_begin_round(struct broker *b);
+
+/* The callback of the round's timer; `ctx` is the table. */
+void stranded_continue(void *ctx);
+
+/* Returns whether a message of the transfer's topic is a retry of its reader. */
+bool stranded_is_owed(const struct transfer *t, const struct message *m);
 
 /* --- class_file.c --- */
 

@@ -1,6 +1,6 @@
 /* Copies the pending retries of a gone class to its successors, one batch at a time. In the same
  * way a new class inherits the pop retries that the group had before it was split, and an
- * heir gets the messages that heir.c chooses.
+ * heir gets the messages that heir.c chooses. It also moves the retries that stranded.c finds.
  *
  * The gone class keeps its retries, in case it returns. How far they have been copied is recorded
  * in the offset table under a cursor name, after the copies are stored: a crash can repeat a copy,
@@ -15,6 +15,7 @@
 #include "broker/pop/pop.h"
 #include "broker/write_gate.h"
 #include "codec/handle/pop_info.h"
+#include "codec/stored/attempts.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
@@ -50,8 +51,8 @@ void handover_forget(struct subscription_class *class, uint64_t successor)
     struct handover *batch = &class->group->table->handover;
     struct buf cursor = BUF_EMPTY;
     size_t kept = 0;
-    /* The name that an heir's batch reads or writes may be about to change its owner. */
-    if (batch->heirs_of == class->group) batch->failed = true;
+    /* The name that a move reads or writes may be about to change its owner. */
+    if (batch->moves_in == class->group) batch->failed = true;
     for (size_t i = 0; i < class->successor_count; i++) {
         if (successor && class->successors[i] != successor) {
             class->successors[kept++] = class->successors[i];
@@ -68,11 +69,27 @@ void handover_forget(struct subscription_class *class, uint64_t successor)
 
 /* --- one batch --- */
 
-/* A batch for heirs moves the gone class's own offset, unless that was changed meanwhile. */
+static struct classes *table_of(const struct transfer *t)
+{
+    return t->from ? t->from->group->table : t->table;
+}
+
+static struct slice group_of(const struct transfer *t)
+{
+    return t->from ? slice_text(t->from->group->name) : t->group;
+}
+
+/* Returns whether the copies go to %RETRY%group, and not to a pop retry topic. */
+static bool is_for_pulls(const struct transfer *t)
+{
+    return t->from ? t->to && !t->to->pops : t->origin.n > 0;
+}
+
+/* A move commits the reader's own offset, unless that was changed meanwhile. */
 static bool may_commit(const struct handover *batch, struct offsets *offsets)
 {
     struct slice topic = buf_slice(&batch->topic), name = buf_slice(&batch->cursor);
-    if (batch->failed || !batch->heirs_of) return !batch->failed;
+    if (batch->failed || !batch->is_move) return !batch->failed;
     if (offsets_query(offsets, topic, name, batch->queue_id) != batch->first_offset) return false;
     offsets_take_reset(offsets, topic, name, batch->queue_id);
     return true;
@@ -103,19 +120,23 @@ static void on_stored(void *ctx, err_t e)
 /* Returns NULL while the topic would not survive a crash. */
 static const struct topic *find_destination(const struct transfer *t, struct slice origin)
 {
-    struct broker *b = class_broker(t->from);
-    struct slice group = slice_text(t->from->group->name);
+    struct broker *b = table_of(t)->broker;
+    struct slice group = group_of(t);
+    struct slice reader = !t->from ? t->cursor : t->to ? class_stored_as(t->to) : group;
     struct buf name = BUF_EMPTY;
-    if (t->to && !t->to->pops) {
+    if (is_for_pulls(t)) {
         retry_topic_name(group, &name);
     } else {
         enum pop_kind kind = b->cfg->broker.pop_retry_v2 ? POP_RETRY_V2 : POP_RETRY_V1;
-        pop_topic_name(kind, t->to ? class_stored_as(t->to) : group, origin, &name);
+        pop_topic_name(kind, reader, origin, &name);
     }
     const struct topic *topic = topics_find(b->topics, buf_slice(&name));
     if (!topic) {
         topic = topics_ensure(b->topics, buf_slice(&name), 1, PERM_READ | PERM_WRITE, false, 0);
     }
+    /* With an offset, the copies count as lag, and a consumer that restarts does not skip them. */
+    if (topic && !t->from && offsets_query(b->offsets, buf_slice(&name), reader, 0) < 0)
+        offsets_commit(b->offsets, SLICE("classes"), buf_slice(&name), reader, 0, 0);
     buf_done(&name);
     return topic && topics_is_saved(b->topics, topic) ? topic : NULL;
 }
@@ -135,6 +156,21 @@ static void put_properties(const struct transfer *t, const struct message *m, st
     if (!t->to || t->to->pops) return;
     if (t->origin.n) properties_put(out, SLICE("RETRY_TOPIC"), origin);
     properties_put(out, CLASS_PROPERTY, subscription_id_format(t->to->token, digits));
+}
+
+static void put_stranded_properties(const struct transfer *t, const struct message *m,
+                                    struct buf *out)
+{
+    struct slice rest = m->properties, name, value;
+    while (properties_next(&rest, &name, &value)) {
+        if (!slice_eq(name, CLASS_PROPERTY) && !slice_eq(name, SLICE("RETRY_TOPIC")) &&
+            !slice_eq(name, SLICE("ORIGIN_GROUP")))
+            properties_put(out, name, value);
+    }
+    properties_put(out, SLICE("ORIGIN_GROUP"), t->group);
+    if (!is_for_pulls(t)) return;
+    properties_put(out, SLICE("RETRY_TOPIC"), t->origin);
+    classes_mark_owner(t->table->broker, t->cursor, out);
 }
 
 static err_t store_copy(struct classes *table, const struct message *m, struct slice properties,
@@ -166,19 +202,19 @@ static err_t store_copy(struct classes *table, const struct message *m, struct s
     return e;
 }
 
-/* A message without room for the properties of a copy becomes a dead letter with just its own. */
+/* The letter has just the message's own properties, because there may be no room for more. */
 static err_t store_dead_letter(const struct transfer *t, const struct message *m,
-                               struct slice origin)
+                               struct slice origin, enum dead_letter_reason reason)
 {
-    struct broker *b = class_broker(t->from);
-    struct slice group = slice_text(t->from->group->name);
+    struct broker *b = table_of(t)->broker;
+    struct slice group = group_of(t);
     const struct topic *topic = intake_dead_letter_topic(b, group);
     if (!topic || !topics_is_saved(b->topics, topic))
         return err_new(ERR_REFUSED, "the dead-letter topic is not saved yet");
-    err_t e = store_copy(t->from->group->table, m, m->properties, topic);
+    err_t e = store_copy(table_of(t), m, m->properties, topic);
     if (e) return e;
     struct slice key = properties_get(m->properties, SLICE("UNIQ_KEY"));
-    intake_tell_dead_letter(b, group, origin, key, DEAD_TOO_LARGE);
+    intake_tell_dead_letter(b, group, origin, key, reason);
     return NULL;
 }
 
@@ -199,6 +235,7 @@ static bool has_other_receiver(const struct transfer *t, const struct message *m
 
 static bool is_passed_on(const struct transfer *t, const struct message *m, struct slice origin)
 {
+    if (!t->from) return stranded_is_owed(t, m);
     if (!t->to) return true;
     if (!class_matches(t->to, origin, m->properties)) return false;
     if (t->origin.n) return !t->inherits || !has_other_receiver(t, m);
@@ -209,20 +246,30 @@ static bool is_passed_on(const struct transfer *t, const struct message *m, stru
 /* Returns whether a copy is being stored. */
 static bool copy_message(const struct transfer *t, const struct message *m, struct slice origin)
 {
+    /* No pop can get a retry whose topic is not here, and it must not hold up those behind it. */
+    if (!t->from && !is_for_pulls(t) && !topics_find(t->table->broker->topics, origin)) {
+        err_t e = store_dead_letter(t, m, origin, DEAD_NO_TOPIC);
+        bool is_stored = !e;
+        err_drop(e, "the message waits for the next batch");
+        return is_stored;
+    }
     const struct topic *topic = find_destination(t, origin);
     struct buf properties = BUF_EMPTY;
     if (!topic) return false;
-    put_properties(t, m, origin, &properties);
-    err_t e = store_copy(t->from->group->table, m, buf_slice(&properties), topic);
+    if (t->from)
+        put_properties(t, m, origin, &properties);
+    else
+        put_stranded_properties(t, m, &properties);
+    err_t e = store_copy(table_of(t), m, buf_slice(&properties), topic);
     buf_done(&properties);
     if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
         err_drop(e, "the dead letter is logged");
-        e = store_dead_letter(t, m, origin);
+        e = store_dead_letter(t, m, origin, DEAD_TOO_LARGE);
     }
     if (!e) return true;
     if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
-        log_error("class.retry_not_passed group=\"%s\" topic=\"%.*s\" offset=%lld error=\"%s\"",
-                  t->from->group->name, SLICE_ARG(t->topic), (long long)m->queue_offset,
+        log_error("class.retry_not_passed group=\"%.*s\" topic=\"%.*s\" offset=%lld error=\"%s\"",
+                  SLICE_ARG(group_of(t)), SLICE_ARG(t->topic), (long long)m->queue_offset,
                   err_text(e));
     }
     err_drop(e, "the message waits for the next batch");
@@ -241,7 +288,7 @@ static bool copy_or_stop(const struct transfer *t, const struct message *m, stru
                          size_t *copies)
 {
     bool is_copied = copy_message(t, m, origin);
-    if (!is_copied) stop_before(&t->from->group->table->handover, m);
+    if (!is_copied) stop_before(&table_of(t)->handover, m);
     *copies += is_copied;
     return is_copied;
 }
@@ -251,7 +298,7 @@ static bool copy_record(const struct transfer *t, const struct message *record, 
                         size_t *copies)
 {
     if (!(record->sys_flag & SYS_FLAG_INNER_BATCH)) return copy_or_stop(t, record, origin, copies);
-    const struct handover *batch = &t->from->group->table->handover;
+    const struct handover *batch = &table_of(t)->handover;
     struct message m = *record;
     bool is_broken;
     for (struct slice rest = record->body; !batch->failed && batch_next(&rest, &m, &is_broken);) {
@@ -266,7 +313,7 @@ static bool copy_record(const struct transfer *t, const struct message *record, 
 /* Returns the number of copies. A message that must wait becomes the batch's next offset. */
 static size_t copy_records(const struct transfer *t, const struct read_result *result)
 {
-    struct handover *batch = &t->from->group->table->handover;
+    struct handover *batch = &table_of(t)->handover;
     struct transfer one = *t;
     size_t copies = 0;
     struct message m;
@@ -275,6 +322,7 @@ static size_t copy_records(const struct transfer *t, const struct read_result *r
         while (!batch->failed && rest.n && record_read(rest, &m) == RECORD_WHOLE) {
             struct slice origin =
                 t->origin.n ? t->origin : properties_get(m.properties, SLICE("RETRY_TOPIC"));
+            if (!t->from) origin = attempts_consumed_topic(origin, t->group);
             if (t->choose && !t->choose(t, &m, origin, &one.to)) {
                 stop_before(batch, &m);
                 return copies;
@@ -290,6 +338,11 @@ static size_t copy_records(const struct transfer *t, const struct read_result *r
 static void log_copies(const struct transfer *t, size_t copies)
 {
     char from[SUBSCRIPTION_ID_TEXT], to[SUBSCRIPTION_ID_TEXT];
+    if (!t->from) {
+        log_often("group.retries_moved group=\"%.*s\" from=\"%.*s\" messages=%zu",
+                  SLICE_ARG(t->group), SLICE_ARG(t->topic), copies);
+        return;
+    }
     subscription_id_format(t->from->set->id, from);
     if (t->choose) {
         log_often("class.inherited group=\"%s\" class=%s messages=%zu", t->from->group->name, from,
@@ -333,7 +386,7 @@ static void wait_for_records(struct classes *table)
 
 enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset)
 {
-    struct classes *table = t->from->group->table;
+    struct classes *table = table_of(t);
     struct handover *batch = &table->handover;
     struct read_request request = {
         .topic = t->topic,
@@ -356,7 +409,8 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     buf_clear(&batch->cursor);
     buf_put_slice(&batch->cursor, t->cursor);
     batch->queue_id = queue_id;
-    batch->heirs_of = t->choose ? t->from->group : NULL;
+    batch->is_move = t->choose || !t->from;
+    batch->moves_in = batch->is_move ? class_group_find(table, group_of(t)) : NULL;
     batch->first_offset = offset;
     batch->next_offset = result.next_offset;
     batch->failed = result.next_offset <= offset;
@@ -376,7 +430,7 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
 
 static bool continue_topic(const struct transfer *t)
 {
-    struct broker *b = class_broker(t->from);
+    struct broker *b = table_of(t)->broker;
     const struct topic *topic = topics_find(b->topics, t->topic);
     int32_t queues = topic ? topic->config.read_queues : 0;
     for (int32_t id = 0; id < queues; id++) {
@@ -387,7 +441,7 @@ static bool continue_topic(const struct transfer *t)
         if (offset < 0 && t->from->pops && !t->origin.n) continue;
         if (offset < 0) offset = 0;
         if (offset >= store_max_offset(b->store, t->topic, id)) continue;
-        if (!t->from->group->table->handover.busy) handover_begin_batch(t, id, offset);
+        if (!table_of(t)->handover.busy) handover_begin_batch(t, id, offset);
         return true;
     }
     return false;
@@ -400,7 +454,7 @@ static bool continue_successor(struct transfer *t)
     bool pending = false;
     /* A merged record has no retries of its own in %RETRY%group. */
     if (t->to) {
-        retry_topic_name(slice_text(t->from->group->name), &topic);
+        retry_topic_name(group_of(t), &topic);
         t->topic = buf_slice(&topic);
         pending = continue_topic(t);
     }

@@ -494,6 +494,8 @@ static err_t classes_open(struct broker *b)
     struct classes *table = must_zero(sizeof *table);
     table->broker = b;
     timer_init(&table->tick, classes_tick, table);
+    timer_init(&table->stranded.timer, stranded_continue, table);
+    table->stranded.opened_ms = tasks_mono_ms(b->tasks);
     feature_set_classes(b, table);
     err_t e = class_file_open(table);
     if (e || b->first_role.kind == BROKER_SLAVE) return e;
@@ -515,6 +517,7 @@ static void classes_stop(struct broker *b)
 {
     feature_classes(b)->stopped = true;
     timer_stop(b->tasks, &feature_classes(b)->tick);
+    timer_stop(b->tasks, &feature_classes(b)->stranded.timer);
     class_file_stop(feature_classes(b));
 }
 
@@ -540,5 +543,6 @@ const struct feature classes_feature = {
     .open = classes_open,
     .stop = classes_stop,
     .close = classes_close,
+    .tick = stranded_begin_round,
     .conn_closed = classes_conn_closed,
 };

@@ -134,8 +134,11 @@ void forecast_add_unused_topics(struct forecast *f)
 
 /* --- Modes of groups --- */
 
+/* Pop retries follow the group to %RETRY%group (classes/stranded.c), if it has a retry queue. */
 static void add_pull_mode(struct forecast *f, struct slice group, struct slice topic)
 {
+    const struct group *found = groups_find(f->walk.broker->groups, group);
+    if (!found || found->config.retry_queues > 0) return;
     f->report.keeps_less = true;
     add_change(f, (struct topic_change){topic, .pulling_group = arena_copy(&f->arena, group)});
 }

@@ -268,7 +268,8 @@ static enum walk_result report_popped(struct forecast *f, const struct topic_cha
     struct broker *b = f->walk.broker;
     struct loss_row row = {
         c->topic, c->pulling_group,
-        SLICE("these are unacknowledged pops and pop retries, which mode PULL does not deliver")};
+        SLICE("these are unacknowledged pops and pop retries, which mode PULL does not deliver "
+              "with retryQueueNums=0")};
     struct slice reader;
     if (f->walk.budget <= 0) return WALK_MORE;
     for (size_t at = 0; classes_next_name(b, row.group, row.topic, &at, &reader);) {

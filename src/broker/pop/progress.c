@@ -18,6 +18,16 @@ static const struct order_queue *find_order(const struct broker *broker,
     return order_find(&feature_pop(broker)->order, queue->topic, queue->group, queue->queue_id);
 }
 
+/* A consumer that pulls can finish a message that an ordered pop has left. */
+static bool is_finished(const struct broker *broker, const struct group_queue *queue,
+                        const struct order_message *message)
+{
+    if (message->acked) return true;
+    return message->visible_ms <= tasks_wall_ms(broker->tasks) &&
+           message->offset <
+               offsets_query(broker->offsets, queue->topic, queue->group, queue->queue_id);
+}
+
 struct pop_progress pop_progress_of(const struct broker *broker, const struct group_queue *queue)
 {
     const struct lease_queue *leases = find_leases(broker, queue);
@@ -29,7 +39,7 @@ struct pop_progress pop_progress_of(const struct broker *broker, const struct gr
         progress.popped_by = leases->popped_by;
     }
     for (size_t i = 0; order && i < order->count; i++) {
-        progress.ordered += !order->messages[i].acked;
+        progress.ordered += !is_finished(broker, queue, &order->messages[i]);
     }
     return progress;
 }
@@ -84,7 +94,7 @@ bool pop_progress_first(const struct broker *broker, const struct group_queue *q
     const struct order_queue *order = find_order(broker, queue);
     bool is_leased = leases && find_first_lease(leases, out);
     for (size_t i = 0; order && i < order->count; i++) {
-        if (order->messages[i].acked) continue;
+        if (is_finished(broker, queue, &order->messages[i])) continue;
         if (!is_leased || order->messages[i].offset <= out->queue_offset)
             *out = state_of_ordered(leases, order, i);
         return true;
@@ -99,6 +109,7 @@ bool pop_progress_at(const struct broker *broker, const struct group_queue *queu
     const struct order_queue *order = find_order(broker, queue);
     for (size_t i = 0; order && i < order->count; i++) {
         if (order->messages[i].offset != queue_offset) continue;
+        if (!order->messages[i].acked && is_finished(broker, queue, &order->messages[i])) break;
         *out = state_of_ordered(leases, order, i);
         return true;
     }

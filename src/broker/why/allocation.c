@@ -176,16 +176,28 @@ static void check_shares(struct diagnosis *diagnosis, const struct examined_topi
     }
 }
 
-/* gRPC consumers pop in any mode. */
+static bool pulls_retries(const struct diagnosis *diagnosis)
+{
+    const struct broker *broker = diagnosis->broker;
+    struct buf name = BUF_EMPTY;
+    retry_topic_name(diagnosis->group, &name);
+    const struct queue_offsets *queue =
+        offsets_of_queue(broker->offsets, buf_slice(&name), diagnosis->scope.stored_as, 0);
+    buf_done(&name);
+    return queue && queue->last.at_ms &&
+           tasks_mono_ms(broker->tasks) - queue->last.at_ms <= DIAGNOSIS_QUIET_MS;
+}
+
+/* gRPC consumers pop in any mode, and push consumers get pop retries through %RETRY%group. */
 static void check_pops_left(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
-    if (topic->popped || diagnosis->proxied) return;
+    if (topic->popped || diagnosis->proxied || pulls_retries(diagnosis)) return;
     int64_t left =
         progress_count_popped(diagnosis->broker, diagnosis->scope.stored_as, diagnosis->topic);
     if (!left || !findings_add(diagnosis, CAUSE_POPS_LEFT_BEHIND, left)) return;
     findings_describe(diagnosis,
-                      "the consumers pull topic %.*s, so they do not get its unacknowledged pops "
-                      "and pop retries: %lld",
+                      "the consumers pull topic %.*s but not the group's retry topic, so they do "
+                      "not get its unacknowledged pops and pop retries: %lld",
                       SLICE_ARG(diagnosis->topic), (long long)left);
 }
 

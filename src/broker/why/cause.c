@@ -114,8 +114,8 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
     [CAUSE_POPS_LEFT_BEHIND] =
         {.name = "pops_left_behind",
          .remedy_name = "pop_again",
-         .remedy = "Run 'skylark admin setConsumeMode -c CLUSTER -g {group} -t {topic} -m POP', "
-                   "and return to PULL when they are consumed"},
+         .remedy = "Until they are consumed, run a consumer that pops, or a push consumer with the "
+                   "group's retryQueueNums above 0"},
     [CAUSE_CONSUMERS_WITHOUT_QUEUE] =
         {.name = "consumers_without_queue",
          .remedy_name = "add_queues_or_pop",

@@ -153,7 +153,7 @@ static struct team *start_with_pops(const char *setting)
     return t;
 }
 
-TEST(pull_mode, each_way_to_it_counts_and_logs_the_pops_and_why_names_them)
+TEST(pull_mode, the_pops_are_counted_and_named_only_if_they_cannot_follow)
 {
     static const char *const lines[] = {
         "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m PULL",
@@ -163,6 +163,12 @@ TEST(pull_mode, each_way_to_it_counts_and_logs_the_pops_and_why_names_them)
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         struct team *t = start_with_pops("defaultMessageRequestMode=POP");
+        team_admin(t, lines[i], ADMIN_FINE, "");
+        EXPECT(!strstr(t->output, "not consumed"));
+        team_stop(t);
+
+        t = start_with_pops("defaultMessageRequestMode=POP");
+        team_admin(t, "group update G --retryQueueNums 0", ADMIN_FINE, "");
         classes_watch_log();
         team_admin(t, lines[i], ADMIN_FINE, "G has not consumed 2 stored messages of topic T");
         team_expect(t, "which mode PULL does not deliver");
@@ -178,7 +184,7 @@ TEST(pull_mode, each_way_to_it_counts_and_logs_the_pops_and_why_names_them)
         answer_free(caller_call(t->members[0].links[A], REQUEST_PULL_MESSAGE, &pull_kind, &pull,
                                 SLICE("")));
         team_admin(t, "why group G", ADMIN_FINE, "unacknowledged pops and pop retries: 2");
-        team_expect(t, "-g G -t T -m POP");
+        team_expect(t, "retryQueueNums");
         team_stop(t);
     }
 }
@@ -300,6 +306,7 @@ TEST(class_admin, the_pop_retry_topic_of_a_class_is_in_no_topic_list_of_the_name
         answer_free(a);
         sim_run_for(t->world->sim, GONE_MS);
     }
+    team_admin(t, "group update G --retryQueueNums 0", ADMIN_FINE, "");
     team_admin(t, "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m POP", ADMIN_FINE, "");
     team_admin(t, "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m PULL --json", ADMIN_FINE,
                "has not consumed 1 stored message");
