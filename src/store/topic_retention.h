@@ -16,6 +16,9 @@ int64_t store_default_retention_ms(const struct store *s);
 /* Returns the rule with that time filled in, unless it has its own. */
 struct retention_rule store_rule_in_force(const struct store *s, struct retention_rule rule);
 
+/* Returns how long the tier only hides what a reduced rule expires, or 0 without a tier. */
+int64_t store_undo_ms(const struct store *s, bool needs_space);
+
 /* The default of fileReservedTime. */
 enum { USUAL_RETENTION_HOURS = 72 };
 

@@ -17,6 +17,8 @@ enum { FILES_AHEAD = 2, WAKE_BYTES_MIN = 4 << 20 };
 struct offload_round {
     int64_t limit, covered;
     int64_t old_end, due_end;
+    int64_t expired_end; /* Files before it stay due if their uploads outlast deleteWhen. */
+    bool needs_space;
     int64_t wanted_end;               /* Files before it should be uploaded. */
     int64_t drop_from_ms, drop_to_ms; /* Store times around the files that are dropped. */
 };
@@ -26,7 +28,7 @@ struct offload {
     char *directory;
     struct uploader *uploader;
     struct offload_round round;
-    int64_t requested_end, wanted_end, goal;
+    int64_t requested_end, wanted_end, leaving_end, goal;
     int64_t waiting_offset, waiting_since_ms;
     int64_t dropped_bytes;
 };
@@ -116,7 +118,10 @@ int64_t offload_choose(struct offload *o, bool ignores_holds)
     int64_t excess_end = find_excess_end(c, (int32_t)lower(c->rules.used_percent, force_percent));
     bool needs_space = excess_end > c->log_first;
     bool expires = (c->right_hour || needs_space) && !c->spares_expired;
-    round->due_end = higher(excess_end, expires ? round->old_end : 0);
+    round->needs_space = needs_space;
+    if (c->spares_expired) round->expired_end = 0;
+    round->expired_end = expires ? round->old_end : lower(round->expired_end, round->old_end);
+    round->due_end = higher(excess_end, round->expired_end);
     round->wanted_end = round->old_end;
     if (needs_space)
         round->wanted_end = higher(round->old_end, excess_end + FILES_AHEAD * c->log_file_bytes);
@@ -141,7 +146,8 @@ void offload_prepare(struct offload *o, int64_t limit)
     struct store *s = o->store;
     /* The record after a file tells later writers whether their log continues the tier. */
     o->round = (struct offload_round){.limit = lower(limit, store_log_final(s) - 1),
-                                      .covered = tier_log_end(s)};
+                                      .covered = tier_log_end(s),
+                                      .expired_end = o->round.expired_end};
 }
 
 static int64_t next_upload_offset(const struct store *s)
@@ -179,6 +185,9 @@ static void set_goal(struct offload *o)
     int64_t wanted_end = higher(o->wanted_end, o->requested_end);
     c->needs_checkpoint = higher(c->due_end, o->requested_end) > s->checkpoint.resume_offset;
     o->goal = file_start(c, lower(wanted_end, o->round.limit));
+    o->leaving_end = higher(c->due_end, o->round.needs_space ? o->wanted_end : 0);
+    int64_t leaving_end = higher(o->leaving_end, o->requested_end);
+    o->goal = uploader_limit_goal(o->uploader, o->goal, file_start(c, leaving_end));
     if (o->goal > next && o->waiting_offset != next) o->waiting_since_ms = c->now_ms;
     o->waiting_offset = o->goal > next ? next : -1;
     uploader_set_goal(o->uploader, o->goal);
@@ -212,7 +221,7 @@ struct upload_status store_upload_status(const struct store *s)
 int64_t store_log_wanted_end(const struct store *s)
 {
     const struct offload *o = s->cleaning.offload;
-    int64_t end = o ? higher(o->wanted_end, s->cleaning.due_end) : 0;
+    int64_t end = o ? o->leaving_end : 0;
     return end > commit_log_first(&s->log) ? end : 0;
 }
 

@@ -21,6 +21,12 @@ static int64_t longest_ms(const struct store *s)
     return local_ms > shortest_ms(s) ? local_ms : shortest_ms(s);
 }
 
+int64_t store_undo_ms(const struct store *s, bool needs_space)
+{
+    if (!s->tier) return 0;
+    return needs_space ? shortest_ms(s) : longest_ms(s);
+}
+
 void retention_note_rule(struct store *s, struct slice topic, struct retention_rule rule,
                          bool has_messages)
 {
@@ -67,7 +73,7 @@ static void end_times(struct store *s)
 {
     struct cleaning *c = &s->cleaning;
     bool needs_space = c->asked || c->crowded || c->used_percent > c->rules.force_percent;
-    int64_t limit_ms = needs_space ? shortest_ms(s) : longest_ms(s);
+    int64_t limit_ms = store_undo_ms(s, needs_space);
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&c->retention.undo.topics, &at));) {
         const struct undo_time *t = entry->value;

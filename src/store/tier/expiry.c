@@ -71,14 +71,22 @@ bool tier_keeps_records(const struct tier *t, const struct manifest *m,
            !cutoff_expires(&cutoff, segment->log_end - 1, segment->last_ms, end);
 }
 
+/* A longer rule shows the messages of a local log file again, so the tier must still have them. */
+static bool is_local(const struct tier *t, int64_t log_end)
+{
+    return log_end > commit_log_first(&t->store->log);
+}
+
 /* A light queue has an `oldest_end` only while it keeps records in its first segment. */
 static bool is_due(const struct tier *t, const struct manifest *m,
                    const struct manifest_topic *topic, const struct tier_segment *segment,
                    bool only_hides)
 {
-    if (!is_light(m, topic))
-        return only_hides == cutoff_can_be_undone(t->store, manifest_topic_name(m, topic)) &&
-               may_leave(t, m, topic, segment);
+    if (!is_light(m, topic)) {
+        bool may_return = is_local(t, segment->log_end) ||
+                          cutoff_can_be_undone(t->store, manifest_topic_name(m, topic));
+        return only_hides == may_return && may_leave(t, m, topic, segment);
+    }
     if (only_hides) return false;
     int64_t end = m->queues[topic->first_queue].oldest_end;
     return end && !tier_keeps_records(t, m, topic, segment, end);
@@ -109,11 +117,16 @@ bool tier_has_expired(const struct tier *t)
     return find_due_segment(t, m, 0, false) < m->segment_count;
 }
 
+bool tier_may_hide(const struct tier *t)
+{
+    return cutoff_any_can_be_undone(t->store) || is_local(t, t->manifest->header.log_end);
+}
+
 bool tier_has_more_to_hide(const struct tier *t)
 {
     const struct manifest *m = tier_hidden_manifest(t);
     if (!m || t->hidden.version != t->version) m = t->manifest;
-    return cutoff_any_can_be_undone(t->store) && find_due_segment(t, m, 0, true) < m->segment_count;
+    return tier_may_hide(t) && find_due_segment(t, m, 0, true) < m->segment_count;
 }
 
 /* --- One segment of the draft --- */
@@ -277,6 +290,8 @@ static void load_next_table(struct tier *t)
         if (has_more) t->expiry_due_ms = 0;
         if (draft->only_hides)
             tier_install_hidden(t);
+        else if (draft->cutoff_version != cutoff_version(t->store))
+            tier_finish_task(t); /* A rule was raised while the tables were read. */
         else
             tier_write_next(t);
         return;

@@ -2,6 +2,7 @@
 #include "store/tier/group_fixture.h"
 #include "store/tier/manifest/objects.h"
 #include "store/tier/repack.h"
+#include "store/tier/upload.h"
 
 #include <stdio.h>
 
@@ -86,6 +87,31 @@ TEST(tier_expiry, a_shorter_default_is_final_only_after_the_undo_time)
         group_expect(f, "T", is_late ? 50 : 0, 100, 1);
     }
     finish(g);
+}
+
+TEST(tier_expiry, what_returns_from_the_local_log_outlives_its_file)
+{
+    for (int is_uploaded = 0; is_uploaded < 2; is_uploaded++) {
+        struct tier_group *g = group_open(STORE_ALONE);
+        struct store_fixture *f = g->members[0];
+        struct clean_options by_day = f->options.clean;
+        by_day.hours = 0;
+        by_day.reserved_ms = GROUP_HOUR_MS;
+        store_set_clean_rules(f->store, &by_day);
+        group_send(f, "T", 50, 1);
+        group_age(g, is_uploaded ? 2 : 0);
+        group_keep_hours(f, "T", 1);
+        group_age(g, 2);
+        group_run(g, 4 * (int64_t)GROUP_GRACE_MS);
+        group_expect(f, "T", 50, 50, 1);
+        EXPECT_EQ(store_log_min(f->store), 0);
+        EXPECT_EQ(store_upload_status(f->store).due_bytes, 0);
+        group_keep_hours(f, "T", 200);
+        store_set_clean_rules(f->store, &f->options.clean);
+        group_offload(g, f);
+        group_expect(f, "T", 0, 50, 1);
+        finish(g);
+    }
 }
 
 static void restart(struct store_fixture *f, int64_t hours)

@@ -224,6 +224,8 @@ err_t tier_not_writer_error(void) MUST_CHECK;
 bool tier_has_expired(const struct tier *t);
 /* The task that takes what has expired out of the manifest. */
 void tier_expire(struct tier *t);
+/* Returns whether an undo time is running, or the log still has a file that was uploaded. */
+bool tier_may_hide(const struct tier *t);
 bool tier_has_more_to_hide(const struct tier *t);
 /* The task that hides what has expired by a rule that can still be taken back. */
 void tier_hide(struct tier *t);

@@ -15,6 +15,7 @@ enum {
     HELD_BYTES = 5 * LOG_FILE_BYTES, /* The log stays from the last full state batch on. */
     STEP_MS = 500,
     PATH_BYTES = 64,
+    NOON = 12, /* The one hour that deleteWhen lacks. */
 };
 
 int draw(struct model *m, int limit)
@@ -54,13 +55,24 @@ bool has_log_file(struct host *h, int64_t log_offset)
     return sim_fs_peek(h->disk, path).n;
 }
 
-void skip_time(struct model *m, int64_t ms)
+static void move_clocks(struct model *m, int64_t ms)
 {
     m->history.skipped_ms += ms;
     EACH_HOST(m->group, h)
     {
         host_set_clock(h, m->history.skipped_ms);
     }
+}
+
+static int64_t time_of_day_ms(struct model *m)
+{
+    return history_now_ms(&m->history) % (24 * HOUR_MS);
+}
+
+void skip_time(struct model *m, int64_t ms)
+{
+    int64_t hour = (time_of_day_ms(m) + ms) / HOUR_MS % 24;
+    move_clocks(m, hour == NOON - 1 || hour == NOON ? ms + 2 * HOUR_MS : ms);
 }
 
 /* Repeats a step until it returns true. */
@@ -198,6 +210,22 @@ static void take_back_a_slip(struct model *m)
     clients_read_all(m);
 }
 
+/* The undo time is over, and the log files are old but wait for deleteWhen. */
+static void take_back_late(struct model *m)
+{
+    move_clocks(m, (24 + NOON) * HOUR_MS - time_of_day_ms(m));
+    recreate_topic(m, RECREATED);
+    clients_edit_topic(m, RECREATED, "+reserve.time=0");
+    move_clocks(m, HOUR_MS / 4);
+    for (int i = 0; i < 128; i++) {
+        clients_send(m, i < 16 ? RECREATED : SHORT);
+        sim_run_for(m->sim, 50);
+    }
+    clients_edit_topic(m, RECREATED, topic_rules[LONG].attributes);
+    skip_time(m, HOUR_MS);
+    check_tier(m);
+}
+
 static bool is_tier_empty(struct model *m)
 {
     return find_leader(m) && !host_status(m->leader).tier.stored_bytes;
@@ -224,6 +252,7 @@ static void run_course(struct model *m)
     skip_time(m, 2 * HOUR_MS);
     check_tier(m);
     take_back_a_slip(m);
+    if (!draw(m, 3)) take_back_late(m);
     if (!draw(m, 4)) expire_everything(m);
     bucket_check_exact(m);
     if (m->has_backup && !loses_site_early) {
@@ -244,7 +273,7 @@ static struct replica_group_options choose_options(uint64_t seed, bool has_backu
             "autoCreateTopicEnable=false",
             "mappedFileSizeCommitLog=16384",
             "fileReservedTime=0",
-            "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23",
+            "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;13;14;15;16;17;18;19;20;21;22;23",
             "tieredStoreFilePath=/unused",
             "backupReservedTime=0",
             "timerWheelEnable=false",
@@ -303,5 +332,6 @@ int main(int argc, char **argv)
         .bug_count = BUGS,
         .covering_seeds = 50,
     };
+    setenv("TZ", "UTC", 1);
     return seed_runner_main(&model, argc, argv);
 }

@@ -36,6 +36,8 @@ struct uploader {
     enum upload_state state;
     struct segment_id id;
     uint64_t cutoff_version;
+    int64_t leaving_end;   /* See uploader_limit_goal(). */
+    int64_t postponed_end; /* Of the last file that had expired records before it was leaving. */
     struct mapped_file *file; /* Pinned, or NULL. */
     struct slot slots[SLOTS];
     struct tier_commit commit;
@@ -277,10 +279,20 @@ static bool is_wanted(const struct uploader *u)
            (!u->builder.has_expired_records || u->cutoff_version == cutoff_version(s));
 }
 
+/* What a segment lacks cannot be added later, and a longer rule may still ask for it. */
+static bool postpone_if_early(struct uploader *u)
+{
+    if (u->is_working || !u->builder.has_expired_records || u->id.log_start < u->leaving_end)
+        return false;
+    u->goal = u->id.log_start;
+    u->postponed_end = u->id.log_start + u->store->options.log_file_bytes;
+    return true;
+}
+
 static void advance(void *uploader)
 {
     struct uploader *u = uploader;
-    if (u->state == UPLOAD_BUILDING && !is_wanted(u)) {
+    if (u->state == UPLOAD_BUILDING && (!is_wanted(u) || postpone_if_early(u))) {
         u->state = UPLOAD_CANCELLED;
         if (!u->store->closed) tier_abandon(u->store);
     }
@@ -307,6 +319,14 @@ struct uploader *uploader_new(struct store *s, const char *directory)
     timer_init(&u->pause, advance, u);
     timer_init(&u->linger, release_buffers, u);
     return u;
+}
+
+int64_t uploader_limit_goal(struct uploader *u, int64_t goal, int64_t leaving_end)
+{
+    bool waits = u->postponed_end > leaving_end && u->postponed_end > tier_log_end(u->store) &&
+                 u->cutoff_version == cutoff_version(u->store);
+    u->leaving_end = leaving_end;
+    return waits && leaving_end < goal ? leaving_end : goal;
 }
 
 void uploader_set_goal(struct uploader *u, int64_t log_end)

@@ -15,6 +15,9 @@ struct uploader *uploader_new(struct store *s, const char *directory);
 
 /* Uploads the files that end at or before the offset. They are final and below the checkpoint. */
 void uploader_set_goal(struct uploader *u, int64_t log_end);
+/* Call it first. The files before `leaving_end` are about to be deleted, and only their uploads may
+ * leave out expired records. Returns `goal`, or a lower one if the next file waits for that. */
+int64_t uploader_limit_goal(struct uploader *u, int64_t goal, int64_t leaving_end);
 
 /* Returns why the upload does not advance, or NULL. Valid until the turn ends. */
 const char *uploader_error(const struct uploader *u);

@@ -381,6 +381,7 @@ TEST(uploader, a_directory_on_the_same_disk_is_neither_filled_up_nor_far_ahead)
     f->options.tier.objects = (struct object_store_options){.directory = "/tier"};
     f->options.clean.hours = 0;
     open_store(&r);
+    store_reserve(f->store, SLICE("Pad"), -1); /* A file with expired records would wait. */
     fill_files(f, 5);
     pass_hours(f, 1);
     EXPECT(store_log_min(f->store) == 0);
@@ -390,6 +391,29 @@ TEST(uploader, a_directory_on_the_same_disk_is_neither_filled_up_nor_far_ahead)
     EXPECT_EQ(store_log_min(f->store), 2 * FILE_BYTES);
     EXPECT(strstr(store_upload_status(f->store).error, "tieredStoreFilePath"));
     sim_fs_set_used(f->disk, 80);
+    pass(f, 10000);
+    EXPECT_EQ(store_log_min(f->store), 5 * FILE_BYTES);
+    expect_range(f, "T", 0, 49);
+    end(&r);
+}
+
+TEST(uploader, a_file_with_expired_records_waits_until_it_is_due_and_then_stays_due)
+{
+    struct rig r;
+    struct store_fixture *f = begin(&r, 10);
+    struct clean_options by_day = f->options.clean;
+    by_day.hours = 0;
+    store_set_clean_rules(f->store, &by_day);
+    fill_files(f, 5);
+    pass_hours(f, 1);
+    EXPECT_EQ(store_tier_status(f->store).log_end, 0);
+    EXPECT_EQ(store_log_wanted_end(f->store), 0);
+    r.link.is_stalled = true;
+    store_set_clean_rules(f->store, &f->options.clean);
+    pass(f, 3000);
+    store_set_clean_rules(f->store, &by_day);
+    pass(f, 3000);
+    r.link.is_stalled = false;
     pass(f, 10000);
     EXPECT_EQ(store_log_min(f->store), 5 * FILE_BYTES);
     expect_range(f, "T", 0, 49);
