@@ -50,6 +50,7 @@ room(admin
     cluster/doctor_retention.c
     cluster/doctor_routes.c
     cluster/doctor_security.c
+    cluster/doctor_transactions.c
     cluster/export.c
     cluster/metrics.c
     cluster/repair.c

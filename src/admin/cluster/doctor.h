@@ -39,7 +39,9 @@ void doctor_lists(struct job *j);
 void doctor_routes(struct job *job);
 /* Names the producers that dedup.window does not cover, from the listings of all topics. */
 void doctor_dedup(struct job *job);
-/* The part of doctor_lists() that follows doctor_dedup(). */
+/* Follows doctor_dedup() with the same listings, and counts the transactions that were given up. */
+void doctor_transactions(struct job *job);
+/* The part of doctor_lists() that follows doctor_transactions(). */
 void doctor_dead_letters(struct job *job);
 /* Asks a broker for the diagnosis of a group that has consumers there. */
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);

@@ -112,7 +112,7 @@ static void check_name_servers(struct job *job)
                          "Idempotency-Key, and sends without a key to topics on several groups"),
                    "replace it by a name server of this Skylark version");
     }
-    doctor_dead_letters(job);
+    doctor_transactions(job);
 }
 
 void doctor_dedup(struct job *job)
