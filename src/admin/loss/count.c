@@ -288,6 +288,7 @@ static void read_counts(struct job *j)
         }
         note_answer((struct counted_change *)(*r)->tag, report.keeps_less);
         if (report.shortened.n) loss_print_notice(j, report.shortened);
+        if (report.restored.n) loss_print_notice(j, report.restored);
         for (size_t k = 0; k < report.rows.count; k++)
             add_row(j, &(*r)->broker, &report.rows.items[k]);
         for (size_t k = 0; k < report.notes.count; k++)

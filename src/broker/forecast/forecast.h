@@ -51,6 +51,7 @@ struct forecast {
     struct waiting_count waiting;
     struct lite_expiry lite;
     bool is_unknown;
+    int64_t hidden, gone; /* The expired messages of all topics that keep more. */
 };
 
 struct forecast *forecast_new(struct broker *b);

@@ -43,6 +43,16 @@ static void put_shorter_time(struct buf *out, const char *label, int64_t hours, 
     retention_put_hours(out, next_hours);
 }
 
+static void put_undo_time(const struct forecast *f, struct buf *list)
+{
+    int64_t shortest_ms = store_undo_ms(f->walk.broker->store, true);
+    if (!list->n || !shortest_ms) return;
+    buf_printf(list,
+               " (final in the tier after fileReservedTime, or on a nearly full disk, but not "
+               "within %lld minutes)",
+               (long long)(shortest_ms / 60000));
+}
+
 /* Releases `list`, each of whose items begins with a comma. */
 static void set_shortened(struct forecast *f, struct slice subject, struct buf *list)
 {
@@ -68,6 +78,7 @@ static void describe_rule(struct forecast *f, const struct topic *now, struct re
                    (long long)after.max_bytes);
     if (after.until_consumed < before.until_consumed)
         buf_put_text(&list, ", until consumed -> consumed or not");
+    put_undo_time(f, &list);
     set_shortened(f, now->config.name, &list);
 }
 
@@ -76,6 +87,7 @@ static void describe_settings(struct forecast *f, struct expiry_settings after)
     struct expiry_settings before = expiry_settings_of(f->walk.broker, f->walk.broker->cfg);
     struct buf list = BUF_EMPTY;
     put_shorter_time(&list, "", before.default_ms / HOUR_MS, after.default_ms / HOUR_MS);
+    put_undo_time(f, &list);
     put_shorter_time(&list, "backup ", before.backup_hours, after.backup_hours);
     set_shortened(f, SLICE("the broker"), &list);
 }

@@ -35,6 +35,7 @@ static const struct bean note_bean = BEAN(struct loss_note, note_fields, NULL);
 static const struct bean_field report_fields[] = {
     {"keepsLess", offsetof(struct loss_report, keeps_less), &bean_bool},
     {"notes", offsetof(struct loss_report, notes), &bean_list, &note_bean},
+    {"restored", offsetof(struct loss_report, restored), &bean_text},
     {"rows", offsetof(struct loss_report, rows), &bean_list, &row_bean},
     {"shortened", offsetof(struct loss_report, shortened), &bean_text},
 };

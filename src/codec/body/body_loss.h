@@ -49,6 +49,7 @@ struct loss_report {
     BEAN_LIST(struct loss_row) rows;
     BEAN_LIST(struct loss_note) notes;
     struct slice shortened; /* The old and new values of a retention that keeps less. */
+    struct slice restored;  /* What a longer one brings back, if some messages are gone. */
 };
 
 extern const struct bean change_preview_bean, loss_report_bean;
