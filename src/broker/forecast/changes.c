@@ -8,7 +8,6 @@
 #include "broker/feature.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
-#include "broker/retention/retention.h"
 #include "broker/transaction/transaction.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
@@ -61,7 +60,7 @@ void forecast_add_update(struct forecast *f, const struct topic *now, struct ret
     }
     before = store_rule_in_force(f->walk.broker->store, before);
     f->report.keeps_less |= retention_keeps_less(before, c.rule);
-    c.shows_more = retention_has_skips(f->walk.broker) && retention_keeps_less(c.rule, before);
+    c.shows_more = retention_keeps_less(c.rule, before);
     if (c.checks_time || c.checks_size || c.removed_end || c.shows_more) add_change(f, c);
 }
 
@@ -315,7 +314,7 @@ void forecast_add_settings(struct forecast *f, struct expiry_settings before,
     if (before.pops_by_default && !after.pops_by_default) add_default_pull_mode(f);
     add_limits(f, &before.limits, &after.limits);
     bool is_shorter = after.default_ms < before.default_ms;
-    bool shows_more = after.default_ms > before.default_ms && retention_has_skips(b);
+    bool shows_more = after.default_ms > before.default_ms;
     if (!is_shorter && !shows_more) return;
     if (!after.default_ms) add_no_time(f);
     f->report.keeps_less |= is_shorter;

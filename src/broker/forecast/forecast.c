@@ -8,6 +8,7 @@
 #include "broker/progress/readers.h"
 #include "broker/retention/retention.h"
 #include "store/tier.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
@@ -66,6 +67,16 @@ static int64_t find_first_young(struct forecast *f, const struct topic_change *c
     return found_ms >= 0 && found_ms < limit_ms ? q->max_offset : offset;
 }
 
+static void count_expired(struct forecast *f, const struct topic_change *c,
+                          const struct queue_cut *q)
+{
+    int64_t first = store_hidden_from(f->walk.broker->store, c->topic, q->queue_id);
+    if (store_is_cold(f->walk.broker->store)) return;
+    if (first > q->min_offset) first = q->min_offset;
+    f->hidden += q->min_offset - first;
+    f->gone += first;
+}
+
 static enum walk_result cut_by_time(struct forecast *f, const struct topic_change *c)
 {
     struct broker *b = f->walk.broker;
@@ -82,6 +93,7 @@ static enum walk_result cut_by_time(struct forecast *f, const struct topic_chang
         q.min_offset = store_min_offset(b->store, c->topic, q.queue_id);
         if (!store_is_cold(b->store))
             q.kept_from = c->deletes || c->compacts ? q.max_offset : find_first_young(f, c, &q);
+        if (c->shows_more && !store_is_cold(b->store)) count_expired(f, c, &q);
         if (store_is_cold(b->store)) return WALK_COLD;
         if (q.min_offset < q.max_offset) buf_put(&f->queues, &q, sizeof q);
     }
@@ -237,7 +249,8 @@ static void report_skip(struct forecast *f, const struct topic_change *c, struct
 
 static enum walk_result report_skips(struct forecast *f, const struct topic_change *c)
 {
-    return c->shows_more ? each_reader(f, c, report_skip) : WALK_DONE;
+    bool may_have_skips = c->shows_more && retention_has_skips(f->walk.broker);
+    return may_have_skips ? each_reader(f, c, report_skip) : WALK_DONE;
 }
 
 static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
@@ -302,8 +315,32 @@ static enum walk_result count_change(struct forecast *f, const struct topic_chan
     return WALK_DONE;
 }
 
+static void report_restored(struct forecast *f)
+{
+    struct buf text = BUF_EMPTY;
+    if (!f->gone) return;
+    struct slice topic = f->changes.count == 1 ? f->changes.items[0].topic : SLICE("all topics");
+    buf_printf(&text,
+               "on %.*s, %lld expired messages of %.*s can come back; %lld older ones are deleted, "
+               "and only a backup from before their deletion has them",
+               SLICE_ARG(slice_text(f->walk.broker->cfg->broker.name)), (long long)f->hidden, SLICE_ARG(topic),
+               (long long)f->gone);
+    f->report.restored = arena_copy(&f->arena, buf_slice(&text));
+    buf_done(&text);
+}
+
+static bool only_keeps_more(const struct topic_change *c)
+{
+    return c->shows_more && !c->checks_time && !c->checks_size && !c->removed_end;
+}
+
 static void give_up(struct forecast *f)
 {
+    while (f->walk.at < f->changes.count && only_keeps_more(&f->changes.items[f->walk.at])) {
+        f->report.restored = SLICE("the broker could not count the messages that come back");
+        f->walk.at++;
+    }
+    if (f->walk.at == f->changes.count) return;
     bool is_last = f->walk.at + 1 == f->changes.count;
     forecast_add_row(
         f, (struct loss_row){is_last ? f->changes.items[f->walk.at].topic : LOSS_OTHER_TOPICS,
@@ -318,11 +355,12 @@ static enum walk_result count_changes(struct walk *walk)
     for (; walk->at < f->changes.count; walk->at++) {
         if (is_blind || !walk_may_read(walk) || f->report.rows.count >= LOSS_ROWS_MAX) {
             give_up(f);
-            break;
+            return WALK_DONE;
         }
         enum walk_result result = count_change(f, &f->changes.items[walk->at]);
         if (result != WALK_DONE) return result;
     }
+    report_restored(f);
     return WALK_DONE;
 }
 
