@@ -3,7 +3,6 @@
 #include "base/map.h"
 #include "codec/dedup.h"
 #include "codec/stored/properties.h"
-#include "codec/stored/property_marks.h"
 #include "codec/stored/record.h"
 
 #include <stdlib.h>
@@ -73,17 +72,11 @@ void dedup_mark_put_batch(struct slice body, struct buf *out)
 
 /* --- records that were stored without a mark --- */
 
-static inline void take_id(void *id, struct slice name, struct slice value)
-{
-    if (slice_eq(name, SLICE(PROPERTY_DEDUP_ID))) *(struct slice *)id = value;
-}
-
 /* Returns the DEDUP_ID if it lacks its mark. */
 static struct slice unmarked_id(struct slice properties)
 {
-    struct slice id = {NULL, 0};
-    properties_each(properties, take_id, &id);
-    if (usually(!id.n)) return id;
+    struct slice id = properties_get(properties, SLICE(PROPERTY_DEDUP_ID));
+    if (!id.n) return id;
     struct slice mark = properties_get(properties, SLICE(PROPERTY_DEDUP_MARK));
     return dedup_mark_is_copied(mark, id, true) ? SLICE("") : id;
 }
@@ -125,16 +118,32 @@ RARE_PATH static void put_marked_record(struct message m, struct buf *out)
     buf_done(&marked);
 }
 
+/* Every delivered record passes here, so this only searches for the name, from its rare letter. */
+static bool may_have_id(struct slice record)
+{
+    enum { SYS_FLAG_AT = 36, BEFORE_P = 4, NAME_BYTES = sizeof PROPERTY_DEDUP_ID - 1 };
+    if (get_be32(record.p + SYS_FLAG_AT) & SYS_FLAG_INNER_BATCH) return true;
+    for (struct slice rest = record_properties(record); rest.n > NAME_BYTES;) {
+        const uint8_t *p = memchr(rest.p + BEFORE_P, 'P', rest.n - NAME_BYTES);
+        if (!p) break;
+        if (!memcmp(p - BEFORE_P, PROPERTY_DEDUP_ID, NAME_BYTES)) return true;
+        rest = slice_skip(rest, (size_t)(p - BEFORE_P - rest.p) + 1);
+    }
+    return false;
+}
+
 void dedup_mark_records(struct pinned *records)
 {
     struct buf marked = BUF_EMPTY;
     struct slice rest = records->bytes, uncopied = rest;
-    for (struct message m; rest.n && record_read(rest, &m) == RECORD_WHOLE;) {
-        struct slice before = slice_of(uncopied.p, uncopied.n - rest.n);
-        rest = slice_skip(rest, m.record_bytes);
+    for (struct message m; rest.n >= RECORD_SMALLEST;) {
+        struct slice record = slice_of(rest.p, record_total_size(rest.p));
+        if (record.n < RECORD_SMALLEST || record.n > rest.n) break;
+        rest = slice_skip(rest, record.n);
+        if (usually(!may_have_id(record)) || record_read(record, &m) != RECORD_WHOLE) continue;
         /* A corrupt body must not get a new, valid checksum. */
-        if (usually(!lacks_mark(&m)) || !record_body_intact(&m)) continue;
-        buf_put_slice(&marked, before);
+        if (!lacks_mark(&m) || !record_body_intact(&m)) continue;
+        buf_put(&marked, uncopied.p, (size_t)(record.p - uncopied.p));
         put_marked_record(m, &marked);
         uncopied = rest;
     }
