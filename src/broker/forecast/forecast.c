@@ -323,8 +323,8 @@ static void report_restored(struct forecast *f)
     buf_printf(&text,
                "on %.*s, %lld expired messages of %.*s can come back; %lld older ones are deleted, "
                "and only a backup from before their deletion has them",
-               SLICE_ARG(slice_text(f->walk.broker->cfg->broker.name)), (long long)f->hidden, SLICE_ARG(topic),
-               (long long)f->gone);
+               SLICE_ARG(slice_text(f->walk.broker->cfg->broker.name)), (long long)f->hidden,
+               SLICE_ARG(topic), (long long)f->gone);
     f->report.restored = arena_copy(&f->arena, buf_slice(&text));
     buf_done(&text);
 }

@@ -72,8 +72,7 @@ static tier_step *choose_task(struct tier *t)
     if (now_ms >= t->expiry_due_ms) {
         t->expiry_due_ms = now_ms + tier_interval_ms(t);
         if (t->needs_manifest || tier_has_expired(t)) return tier_expire;
-        if (!tier_may_hide(t) && cutoff_is_known(t->store))
-            manifest_unref(&t->hidden.manifest);
+        if (!tier_may_hide(t) && cutoff_is_known(t->store)) manifest_unref(&t->hidden.manifest);
         if (tier_has_more_to_hide(t)) return tier_hide;
     }
     if (t->rewrite.is_ready) return tier_commit_rewrite;

@@ -36,8 +36,8 @@ struct uploader {
     enum upload_state state;
     struct segment_id id;
     uint64_t cutoff_version;
-    int64_t leaving_end;   /* See uploader_limit_goal(). */
-    int64_t postponed_end; /* Of the last file that had expired records before it was leaving. */
+    int64_t leaving_end;      /* See uploader_limit_goal(). */
+    int64_t postponed_end;    /* Of the last file that had expired records before it was leaving. */
     struct mapped_file *file; /* Pinned, or NULL. */
     struct slot slots[SLOTS];
     struct tier_commit commit;
