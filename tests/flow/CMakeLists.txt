@@ -97,6 +97,8 @@ room_test(group_flow_test
     consuming/scale_flow.c
     consuming/stranded_flow.c
     consuming/sticky_flow.c
+    operations/why_kit.c
+    security/signed_caller.c
   USES grpc_world flow_kit admin)
 
 # Queues and brokers that are added later, on a machine with little memory.

@@ -40,6 +40,15 @@ static void compare_users(struct item_losses *l, const struct file_change *c)
     err_drop(auth_close(after), "a table without a file cannot fail");
 }
 
+static bool removes_heir(const struct file_change *c, struct arena *arena)
+{
+    struct slice edits =
+        decl_write_edits(decl_attribute_edits(c->before, c->after, arena), "", arena);
+    struct slice heir = group_config_attribute(c->before->original, SLICE("subscription.heir"));
+    return slice_eq(heir, SLICE("oldest")) && text_contains(edits, "subscription.heir") &&
+           !text_contains(edits, "+subscription.heir=oldest");
+}
+
 static void compare_groups(struct item_losses *l, const struct file_change *c)
 {
     struct group_config after;
@@ -53,6 +62,10 @@ static void compare_groups(struct item_losses *l, const struct file_change *c)
         report_once(l, "setting",
                     SLICE("mode isolate, as soon as no subscription class needs it; consumers "
                           "that subscribe differently then skip messages"));
+    if (removes_heir(c, job_arena(l->job)))
+        report_once(l, "setting",
+                    SLICE("its heir, so the messages of a subscription class without consumers "
+                          "expire with that class"));
 }
 
 static void compare_topics(struct item_losses *l, const struct file_change *c)
@@ -82,7 +95,11 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
     } else if (c->before->kind == DECL_GROUP) {
         if (text_contains(list_edits(c, "", job_arena(j)), "+lite.bind.topic="))
             loss_add_change(j,
-                            (struct loss_change){.lite_group = name, .broker_name = broker_name});
+                            (struct loss_change){.class_group = name, .broker_name = broker_name});
+        if (removes_heir(c, job_arena(j)))
+            loss_add_change(j, (struct loss_change){.class_group = name,
+                                                    .removes_heir = true,
+                                                    .broker_name = broker_name});
         change.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(name));
         change.attributes = list_edits(c, DEAD_LETTER_PREFIX, job_arena(j));
     } else if (c->after) {

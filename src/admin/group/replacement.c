@@ -53,19 +53,20 @@ static void add_classes(struct job *j, const struct group_config *now,
                         const struct group_config *wanted)
 {
     if (group_config_attribute(wanted, SLICE("lite.bind.topic")).n)
-        loss_add_change(j, (struct loss_change){.lite_group = now->name});
+        loss_add_change(j, (struct loss_change){.class_group = now->name});
     if (ends_attribute(now, wanted, SLICE(CONSISTENCY_ATTRIBUTE), SLICE("isolate")))
         loss_add(j, "setting", now->name,
                  job_text(j,
                           "group %.*s loses its mode isolate as soon as no subscription class "
                           "needs it; consumers that subscribe differently can then skip messages",
                           SLICE_ARG(now->name)));
-    if (ends_attribute(now, wanted, SLICE(HEIR_ATTRIBUTE), SLICE("oldest")))
-        loss_add(j, "setting", now->name,
-                 job_text(j,
-                          "group %.*s loses its heir, so the messages of a subscription class "
-                          "without consumers expire with that class",
-                          SLICE_ARG(now->name)));
+    if (!ends_attribute(now, wanted, SLICE(HEIR_ATTRIBUTE), SLICE("oldest"))) return;
+    loss_add_change(j, (struct loss_change){.class_group = now->name, .removes_heir = true});
+    loss_add(j, "setting", now->name,
+             job_text(j,
+                      "group %.*s loses its heir, so the messages of a subscription class "
+                      "without consumers expire with that class",
+                      SLICE_ARG(now->name)));
 }
 
 void group_add_losses(struct job *j, const struct group_config *now,

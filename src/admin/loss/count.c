@@ -20,7 +20,7 @@ static bool contains(struct slice text, const char *word)
 
 static bool may_take_messages(const struct loss_change *c)
 {
-    if (c->pulling_group.p || c->lite_group.p || c->cleans_unused_topics) return true;
+    if (c->pulling_group.p || c->class_group.p || c->cleans_unused_topics) return true;
     if (loss_limits_are_in(c->settings) || loss_limits_are_in(c->unset_keys)) return true;
     if (contains(c->settings, DEFAULT_MODE_KEY) || contains(c->unset_keys, DEFAULT_MODE_KEY))
         return true;
@@ -35,9 +35,10 @@ void loss_add_change(struct job *j, struct loss_change change)
     bool may_hide = change.sets_read_queues || change.write_queues || change.forbids_reading;
     if (!may_take_messages(&change) && !may_hide) return;
     /* Each writer's copy of the group leads here. */
-    for (size_t i = 0; change.lite_group.p && i < all->changes.count; i++) {
+    for (size_t i = 0; change.class_group.p && i < all->changes.count; i++) {
         const struct loss_change *known = &all->changes.items[i].change;
-        if (slice_eq(known->lite_group, change.lite_group) &&
+        if (slice_eq(known->class_group, change.class_group) &&
+            known->removes_heir == change.removes_heir &&
             slice_eq(known->broker_name, change.broker_name))
             return;
     }
@@ -116,11 +117,11 @@ static void add_unknown(struct job *j, const struct admin_broker *broker,
     if (c->deleted_group.p && !c->keeps_dead_letters)
         row.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(c->deleted_group));
     row.effect = job_text(j, "may be lost (not counted: %.*s)", SLICE_ARG(why));
-    row.group = c->pulling_group.p ? c->pulling_group : c->lite_group;
+    row.group = c->pulling_group.p ? c->pulling_group : c->class_group;
     if (row.group.n)
         row.effect = job_text(j, "%s %.*s",
-                              c->lite_group.p ? "the backlog of its subscription classes"
-                                              : "its unacknowledged pops and pop retries",
+                              c->class_group.p ? "the backlog of its subscription classes"
+                                               : "its unacknowledged pops and pop retries",
                               SLICE_ARG(row.effect));
     add_row(j, broker, &row);
 }
@@ -190,7 +191,7 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
                        bool *out_keeps_less)
 {
     struct topic_config now;
-    if (c->lite_group.p) return judge_classes(j, r, out_keeps_less);
+    if (c->class_group.p) return judge_classes(j, r, out_keeps_less);
     if (c->settings.p && !r->code) {
         *out_keeps_less = judge_limits(j, r->body, c->settings) ||
                           retention_settings_keep_less(r->body, c->settings) ||
@@ -263,9 +264,9 @@ static void ask_rule(struct job *j, struct reply **failed)
                         .timeout_ms = job_probe_timeout_ms(j)};
     if ((*failed)->silent || c->deleted_group.p || c->unset_keys.p || c->cleans_unused_topics)
         return;
-    if (c->lite_group.p) {
+    if (c->class_group.p) {
         struct get_classes_header *h = job_take(j, sizeof *h);
-        h->consumer_group = c->lite_group;
+        h->consumer_group = c->class_group;
         r.code = REQUEST_GET_SUBSCRIPTION_CLASSES;
         r.kind = &get_classes_kind;
         r.header = h;
@@ -305,7 +306,8 @@ static struct request preview_request(struct job *j, const struct loss_change *c
         c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
     body.forbids_reading = c->forbids_reading;
     body.pulling_group = c->pulling_group;
-    body.binds_lite_topic = c->lite_group.p;
+    body.binds_lite_topic = c->class_group.p && !c->removes_heir;
+    body.removes_heir = c->removes_heir;
     body.cleans_unused_topics = c->cleans_unused_topics;
     /* A broker that is named by its address keeps the topics of a deleted group. */
     if (c->deleted_group.p && !c->keeps_dead_letters)
@@ -317,9 +319,9 @@ static struct request preview_request(struct job *j, const struct loss_change *c
     if (c->topic.p) {
         r.code = REQUEST_PREVIEW_TOPIC_CHANGE;
         put_topic(j, c->topic, &r);
-    } else if (c->deleted_group.p || c->lite_group.p) {
+    } else if (c->deleted_group.p || c->class_group.p) {
         struct delete_group_header *h = job_take(j, sizeof *h);
-        h->group_name = c->lite_group.p ? c->lite_group : c->deleted_group;
+        h->group_name = c->class_group.p ? c->class_group : c->deleted_group;
         r.code = REQUEST_PREVIEW_GROUP_DELETION;
         r.kind = &delete_group_kind;
         r.header = h;

@@ -35,7 +35,8 @@ struct loss_change {
     bool forbids_reading; /* The new permission lacks R. */
 
     struct slice pulling_group; /* It gets mode PULL for the topic. */
-    struct slice lite_group;    /* It is bound to a lite topic. */
+    struct slice class_group;   /* It is bound to a lite topic, or else loses its heir. */
+    bool removes_heir;
     bool cleans_unused_topics;
 
     struct slice broker_name; /* Only this broker group changes; p NULL: all that the job chose. */

@@ -5,6 +5,7 @@
 #define SKYLARK_BROKER_CLASSES_STATE_H
 
 #include "broker/classes/classes.h"
+#include "broker/classes/expiry.h"
 #include "broker/disk/disk.h"
 #include "codec/subscription_set.h"
 
@@ -180,6 +181,7 @@ struct classes {
     struct class_file file;
     struct handover handover;
     struct stranded_round stranded;
+    class_read_watcher *read_watcher; /* may be NULL */
     struct timer tick;
     bool stopped;
 };
@@ -557,6 +559,10 @@ void stranded_continue(void *ctx);
 
 /* Returns whether a message of the transfer's topic is a retry of its reader. */
 bool stranded_is_owed(const struct transfer *t, const struct message *m);
+
+/* Returns whether all messages of the queue have expired, but some can come back. A batch would
+ * only pass them. */
+bool stranded_is_hidden(struct broker *b, struct slice topic, int32_t queue_id);
 
 /* --- class_file.c --- */
 

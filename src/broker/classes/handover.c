@@ -384,6 +384,11 @@ static void wait_for_records(struct classes *table)
     }
 }
 
+void classes_watch_reads(struct broker *b, class_read_watcher *watcher)
+{
+    feature_classes(b)->read_watcher = watcher;
+}
+
 enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset)
 {
     struct classes *table = table_of(t);
@@ -415,6 +420,10 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     batch->next_offset = result.next_offset;
     batch->failed = result.next_offset <= offset;
     batch->storing = 1;
+    struct group_queue queue = {batch->is_move ? t->cursor : class_stored_as(t->from), t->topic,
+                                queue_id};
+    if (table->read_watcher && (batch->is_move || result.status != READ_FOUND))
+        table->read_watcher(table->broker, &queue, offset, &result);
     size_t copies = copy_records(t, &result);
     if (copies) log_copies(t, copies);
     bool has_stopped = batch->failed || batch->next_offset < result.next_offset;
@@ -441,6 +450,7 @@ static bool continue_topic(const struct transfer *t)
         if (offset < 0 && t->from->pops && !t->origin.n) continue;
         if (offset < 0) offset = 0;
         if (offset >= store_max_offset(b->store, t->topic, id)) continue;
+        if (stranded_is_hidden(b, t->topic, id)) continue;
         if (!table_of(t)->handover.busy) handover_begin_batch(t, id, offset);
         return true;
     }

@@ -10,6 +10,7 @@
 #include "codec/handle/pop_info.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
+#include "store/topic_retention.h"
 
 /* A running consumer repeats its long poll within QUIET_MS. */
 enum { QUIET_MS = 60000, BATCH_PAUSE_MS = 10, ROWS_PER_TURN = WALK_BUDGET / COST_OF_READ };
@@ -70,6 +71,14 @@ bool stranded_is_owed(const struct transfer *t, const struct message *m)
     return !breaks_drop_leftover(b, m, m->topic, "retry");
 }
 
+bool stranded_is_hidden(struct broker *b, struct slice topic, int32_t queue_id)
+{
+    int64_t end = store_max_offset(b->store, topic, queue_id);
+    if (progress_stored_before(b, topic, queue_id, end)) return false;
+    bool is_hidden = store_hidden_from(b->store, topic, queue_id) < end;
+    return progress_fetch_if_cold(b) || is_hidden;
+}
+
 /* --- rounds over the offsets --- */
 
 /* Returns whether a batch has begun. */
@@ -85,6 +94,7 @@ static bool move_topic(const struct transfer *t)
             offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset);
         }
         if (offset >= store_max_offset(b->store, t->topic, id)) continue;
+        if (stranded_is_hidden(b, t->topic, id)) continue;
         batch->failed = false;
         if (handover_begin_batch(t, id, offset) != BATCH_STOPPED || batch->busy) return true;
     }

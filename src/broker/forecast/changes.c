@@ -110,6 +110,11 @@ void forecast_add_group_deletion(struct forecast *f, struct slice group)
                           offsets->topic, store_rule_in_force(b->store, topic->retention),
                           .checks_time = topic->retention.until_consumed, .deleted_group = group});
     }
+    struct buf name = BUF_EMPTY;
+    struct slice retries = progress_retry_topic(b, group, SLICE(""), RETRIES_SENT_BACK, &name);
+    if (!map_get(&listed, retries) && progress_has_unstarted_retries(b, group, retries))
+        add_change(f, (struct topic_change){retries, .deleted_group = group});
+    buf_done(&name);
     map_done(&listed);
 }
 
@@ -178,6 +183,21 @@ void forecast_add_lite_binding(struct forecast *f, struct slice group)
     if (row.messages) forecast_add_row(f, row);
 }
 
+void forecast_add_heir_removal(struct forecast *f, struct slice group)
+{
+    struct class_list list = {0};
+    classes_report(f->walk.broker, group, &f->arena, &list);
+    if (list.classes.count < 2) return;
+    struct loss_row row = {LOSS_OTHER_TOPICS, group,
+                           SLICE("that is the lag of its subscription classes without consumers; "
+                                 "with no heir, their messages wait and expire with the class")};
+    for (size_t i = 0; i < list.classes.count; i++) {
+        if (!list.classes.items[i].clients.count) row.messages += list.classes.items[i].lag;
+    }
+    if (progress_is_starting(f->walk.broker)) row.messages = -1;
+    if (row.messages) forecast_add_row(f, row);
+}
+
 /* --- Settings --- */
 
 bool expiry_settings_are_in(struct slice text)
@@ -233,6 +253,9 @@ static void add_no_time(struct forecast *f)
 {
     struct slice text = SLICE("with fileReservedTime=0, a log file may be deleted as soon as it is "
                               "full, consumed or not; 0 does not mean 'no limit'");
+    if (store_tier_status(f->walk.broker->store).state != TIER_OFF)
+        text = SLICE("with tieredStoreFileReservedTime=0 and fileReservedTime=0, messages expire "
+                     "with their log file, consumed or not; 0 does not mean 'no limit'");
     forecast_add_note(f, (struct loss_note){LOSS_OTHER_TOPICS, .text = text, -1});
 }
 

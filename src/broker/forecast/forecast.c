@@ -7,6 +7,7 @@
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/retention/retention.h"
+#include "meta/names.h"
 #include "store/tier.h"
 #include "store/topic_retention.h"
 
@@ -112,7 +113,7 @@ static enum walk_result list_readers(struct forecast *f, const struct topic_chan
 {
     struct reader_walk readers = {READERS_SUBSCRIBED};
     struct slice reader;
-    if (!queue_count(f) && !c->shows_more) return WALK_DONE;
+    if (!queue_count(f) && !c->shows_more && !c->deletes) return WALK_DONE;
     while (progress_next_reader(f->walk.broker, c->topic, &readers, &reader))
         buf_put_counted(&f->readers, reader);
     f->walk.budget -= (int64_t)groups_count(f->walk.broker->groups);
@@ -131,6 +132,7 @@ static enum walk_result each_reader(struct forecast *f, const struct topic_chang
         f->walk.budget -= COST_OF_ROW * (int64_t)queue_count(f);
         visit(f, c, reader);
         if (store_is_cold(f->walk.broker->store)) return WALK_COLD;
+        if (f->repeats_reader) return WALK_MORE;
         f->at = (size_t)(reader.p + reader.n - f->readers.p);
     }
     return WALK_DONE;
@@ -266,6 +268,31 @@ static enum walk_result report_waiting(struct forecast *f, const struct topic_ch
     return WALK_DONE;
 }
 
+static void report_retries_of(struct forecast *f, const struct topic_change *c, struct slice reader)
+{
+    struct broker *b = f->walk.broker;
+    struct buf name = BUF_EMPTY, text = BUF_EMPTY;
+    struct slice retries = progress_retry_topic(b, reader, c->topic, RETRIES_SENT_BACK, &name);
+    f->repeats_reader =
+        waiting_count_retries(&f->waiting, &f->walk, c->topic, reader, retries) != WALK_DONE;
+    if (!f->repeats_reader && f->waiting.messages) {
+        buf_printf(&text, "these are retries of topic %.*s, and are dropped if it is created again",
+                   SLICE_ARG(c->topic));
+        forecast_add_row(f, (struct loss_row){retries, classes_group_name(b, reader),
+                                              arena_copy(&f->arena, buf_slice(&text)),
+                                              f->waiting.messages});
+    }
+    if (!f->repeats_reader) f->waiting = (struct waiting_count){0};
+    buf_done(&name);
+    buf_done(&text);
+}
+
+static enum walk_result report_retries(struct forecast *f, const struct topic_change *c)
+{
+    bool may_have_retries = c->deletes && !topic_name_is_local(c->topic);
+    return may_have_retries ? each_reader(f, c, report_retries_of) : WALK_DONE;
+}
+
 static enum walk_result report_lite(struct forecast *f, const struct topic_change *c)
 {
     if (!c->lite_minutes) return WALK_DONE;
@@ -300,8 +327,8 @@ static enum walk_result report_popped(struct forecast *f, const struct topic_cha
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
-        cut_by_time,    cut_by_size,    list_readers, find_holds,   report_stored,
-        report_readers, report_waiting, report_lite,  report_skips,
+        cut_by_time,    cut_by_size,    list_readers,   find_holds,  report_stored,
+        report_readers, report_waiting, report_retries, report_lite, report_skips,
     };
     if (c->pulling_group.n) return report_popped(f, c);
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
@@ -325,6 +352,10 @@ static void report_restored(struct forecast *f)
                "and only a backup from before their deletion has them",
                SLICE_ARG(slice_text(f->walk.broker->cfg->broker.name)), (long long)f->hidden,
                SLICE_ARG(topic), (long long)f->gone);
+    struct store *store = f->walk.broker->store;
+    if (f->hidden && store_tier_status(store).log_end > store_log_min(store))
+        buf_put_text(&text, ". Those that had expired when their log file was uploaded stay only "
+                            "until that file goes");
     f->report.restored = arena_copy(&f->arena, buf_slice(&text));
     buf_done(&text);
 }

@@ -51,6 +51,7 @@ struct forecast {
     struct waiting_count waiting;
     struct lite_expiry lite;
     bool is_unknown;
+    bool repeats_reader;  /* The visit of a reader goes on in the next turn. */
     int64_t hidden, gone; /* The expired messages of all topics that keep more. */
 };
 
@@ -80,6 +81,8 @@ void forecast_add_group_deletion(struct forecast *f, struct slice group);
 void forecast_add_pull_mode(struct forecast *f, struct slice group, struct slice topic);
 /* A group that becomes a lite group loses its subscription classes at once. */
 void forecast_add_lite_binding(struct forecast *f, struct slice group);
+/* Without an heir, the messages of classes that have no consumer wait. */
+void forecast_add_heir_removal(struct forecast *f, struct slice group);
 void forecast_add_unused_topics(struct forecast *f);
 /* Returns whether cleanUnusedTopic deletes the stored queues with this name. */
 bool forecast_is_unused(const struct broker *b, struct slice topic);

@@ -149,6 +149,10 @@ void handle_preview_topic(struct broker *b, struct call *call)
 static void add_group(struct forecast *f, struct slice group, const struct change_preview *c)
 {
     struct buf name = BUF_EMPTY;
+    if (c->removes_heir) {
+        forecast_add_heir_removal(f, group);
+        return;
+    }
     if (c->binds_lite_topic) {
         forecast_add_lite_binding(f, group);
         return;

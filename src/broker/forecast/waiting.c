@@ -1,5 +1,6 @@
 #include "broker/forecast/waiting.h"
 
+#include "broker/classes/classes.h"
 #include "broker/delay/levels.h"
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
@@ -7,23 +8,32 @@
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/transaction/transaction.h"
+#include "codec/stored/attempts.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 
 enum { BYTES_PER_UNIT = 1024 };
 
-static bool waits_for(struct slice record, struct slice topic)
+/* `reader` is empty for a record of a delay level. */
+static bool waits_for(const struct broker *b, struct slice record, struct slice topic,
+                      struct slice reader)
 {
     struct message m;
     if (record_read(record, &m) != RECORD_WHOLE) return false;
+    if (reader.n) {
+        const struct subscription_class *class = classes_retry_reader(b, reader, m.topic);
+        struct slice origin = properties_get(m.properties, SLICE("RETRY_TOPIC"));
+        return slice_eq(attempts_consumed_topic(origin, classes_group_name(b, reader)), topic) &&
+               (!class || classes_gets_retry(class, m.properties));
+    }
     struct slice target = properties_get(m.properties, SLICE("REAL_TOPIC"));
     return slice_eq(target, topic) ||
            (topic_name_is_retry(target) &&
             slice_eq(properties_get(m.properties, SLICE("RETRY_TOPIC")), topic));
 }
 
-/* A group's retry topic mixes all its topics, so the share of one is not known. */
+/* Timers are counted by their retry topic, which mixes all topics of a group. */
 static bool may_have_other_retries(struct broker *b, struct slice topic)
 {
     struct reader_walk readers = {READERS_SUBSCRIBED};
@@ -33,21 +43,19 @@ static bool may_have_other_retries(struct broker *b, struct slice topic)
     if (topic_name_is_local(topic)) return false;
     while (!is_found && progress_next_reader(b, topic, &readers, &reader)) {
         struct slice retries = progress_retry_topic(b, reader, topic, RETRIES_SENT_BACK, &name);
-        is_found = progress_of_topic(b, reader, retries, PROGRESS_NO_WAIT).lag > 0 ||
-                   (feature_timed(b) && timer_metrics_get(feature_wheel(b)->metrics, retries) > 0);
+        is_found = feature_timed(b) && timer_metrics_get(feature_wheel(b)->metrics, retries) > 0;
     }
     buf_done(&name);
     return is_found;
 }
 
-/* Counts one message, or goes to the next level. It does neither if it leaves the store cold. */
-static void read_next(struct waiting_count *count, struct walk *walk, struct slice topic)
+/* Counts one message, or goes to the next queue. It does neither if it leaves the store cold. */
+static void read_next(struct waiting_count *count, struct walk *walk, struct slice topic,
+                      const struct group_queue *queue, int64_t first)
 {
     struct store *store = walk->broker->store;
-    struct read_request request = {
-        SLICE(DELAY_LEVELS_TOPIC), count->queue_id, count->offset, 1, 1, 1};
+    struct read_request request = {queue->topic, queue->queue_id, count->offset, 1, 1, 1};
     struct read_result result;
-    int64_t first = levels_first_waiting(walk->broker, count->queue_id + 1);
     if (first > request.offset) request.offset = first;
     if (store_is_cold(store)) return;
     if (request.offset >= store_max_offset(store, request.topic, request.queue_id)) {
@@ -58,7 +66,8 @@ static void read_next(struct waiting_count *count, struct walk *walk, struct sli
     store_read(store, &request, &result);
     walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
     if (!store_is_cold(store)) {
-        count->messages += result.slices && waits_for(result.slice[0].bytes, topic);
+        count->messages +=
+            result.slices && waits_for(walk->broker, result.slice[0].bytes, topic, queue->group);
         count->offset =
             result.next_offset > request.offset ? result.next_offset : request.offset + 1;
     }
@@ -81,16 +90,41 @@ static int64_t count_timers_and_transactions(struct walk *walk, struct slice top
     return messages;
 }
 
+static bool is_late(const struct walk *walk)
+{
+    return tasks_mono_ms(walk->broker->tasks) - walk->started_ms > walk->reads_for_ms / 2;
+}
+
+enum walk_result waiting_count_retries(struct waiting_count *count, struct walk *walk,
+                                       struct slice topic, struct slice reader,
+                                       struct slice retries)
+{
+    struct broker *b = walk->broker;
+    while (count->queue_id < progress_queue_count(b, reader, retries)) {
+        if (walk->budget-- <= 0) return WALK_MORE;
+        struct group_queue queue = {reader, retries, count->queue_id};
+        struct queue_progress at = progress_of_queue(b, &queue, PROGRESS_WITH_EXPIRED);
+        if (at.unread && is_late(walk)) {
+            count->messages = -1;
+            break;
+        }
+        read_next(count, walk, topic, &queue, at.next);
+        if (store_is_cold(b->store)) return WALK_COLD;
+    }
+    return WALK_DONE;
+}
+
 enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, struct slice topic)
 {
     struct broker *b = walk->broker;
-    if (tasks_mono_ms(b->tasks) - walk->started_ms > walk->reads_for_ms / 2) {
+    if (is_late(walk)) {
         count->messages = -1;
         return WALK_DONE;
     }
     while (count->queue_id < levels_count(b)) {
         if (walk->budget <= 0) return WALK_MORE;
-        read_next(count, walk, topic);
+        struct group_queue level = {SLICE(""), SLICE(DELAY_LEVELS_TOPIC), count->queue_id};
+        read_next(count, walk, topic, &level, levels_first_waiting(b, count->queue_id + 1));
         if (store_is_cold(b->store)) return WALK_COLD;
     }
     int64_t others = count_timers_and_transactions(walk, topic);

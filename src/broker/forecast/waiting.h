@@ -7,12 +7,17 @@
 
 /* Starts zeroed. */
 struct waiting_count {
-    int32_t queue_id; /* Of the delay level that is being read. */
+    int32_t queue_id; /* Of the delay level or retry topic that is being read. */
     int64_t offset;
     int64_t messages; /* -1: unknown */
 };
 
 /* All topics share the delay levels, so their records are read, for half of the walk's time. */
 enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, struct slice topic);
+
+/* Counts the due retries of the topic that the reader has in `retries`, its %RETRY%group. */
+enum walk_result waiting_count_retries(struct waiting_count *count, struct walk *walk,
+                                       struct slice topic, struct slice reader,
+                                       struct slice retries);
 
 #endif

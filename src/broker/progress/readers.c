@@ -22,11 +22,31 @@ struct member_group *progress_broadcasters(struct broker *b, struct slice reader
     return members && members->model == MODEL_BROADCASTING ? members : NULL;
 }
 
+/* %RETRY%a_b may also hold the pop retries of group a in topic b. */
+static void find_owner(void *has_owner, const struct group_offsets *offsets)
+{
+    *(bool *)has_owner |= offsets_has_committed(offsets) &&
+                          (slice_eq(offsets->group, topic_name_group(offsets->topic)) ||
+                           pop_origin_topic(offsets->topic, offsets->group).n);
+}
+
+bool progress_has_unstarted_retries(struct broker *b, struct slice group, struct slice topic)
+{
+    if (!topic_name_is_retry(topic) || !slice_eq(topic_name_group(topic), group)) return false;
+    /* The classes of a split group subscribe to the topic. */
+    if (progress_broadcasters(b, group) || classes_retry_reader(b, group, topic)) return false;
+    bool has_owner = false;
+    offsets_each_of_topic(b->offsets, topic, find_owner, &has_owner);
+    return !has_owner && is_user_group(groups_find(b->groups, group)) &&
+           progress_next_queue(b, topic, NULL, -1) >= 0;
+}
+
 /* `offsets` is NULL if the group has not touched the topic. */
 static bool reads_topic(struct broker *b, struct slice group, struct slice topic,
                         const struct group_offsets *offsets, enum reader_rule rule)
 {
     if (offsets && offsets_has_committed(offsets)) return true;
+    if (progress_has_unstarted_retries(b, group, topic)) return true;
     struct member_group *members = members_consumers(&b->members, group);
     bool reads = offsets && (members ? members->model != MODEL_BROADCASTING : offsets->since_ms);
     if (!reads && rule >= READERS_SUBSCRIBED) {
@@ -93,6 +113,13 @@ size_t progress_each_topic(struct broker *b, struct slice group,
     const struct map_entry *entry;
     for (size_t at = 0; members && (entry = map_next(&members->view, &at));)
         each(ctx, group, entry->key);
+    struct buf name = BUF_EMPTY;
+    retry_topic_name(group, &name);
+    struct slice retries = buf_slice(&name);
+    bool is_named = classes || (members && map_get(&members->view, retries));
+    if (!is_named && progress_has_unstarted_retries(b, group, retries))
+        each(ctx, group, topics_find(b->topics, retries)->config.name);
+    buf_done(&name);
     return classes;
 }
 
@@ -111,7 +138,8 @@ bool progress_is_registered(struct broker *b, struct slice group, struct slice t
 {
     struct member_group *members = members_consumers(&b->members, group);
     struct slice origin = pop_origin_topic(topic, group);
-    return members && members_interest(members, origin.n ? origin : topic);
+    return (members && members_interest(members, origin.n ? origin : topic)) ||
+           progress_has_unstarted_retries(b, group, topic);
 }
 
 static bool has_messages_left(const struct broker *b, const struct group_queue *queue)

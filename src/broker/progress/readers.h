@@ -47,7 +47,12 @@ size_t progress_each_topic(struct broker *b, struct slice group,
  * registered: it is offline, uses gRPC, or pulls assigned queues. */
 bool progress_uses_offsets(struct broker *b, struct slice group, bool has_proxied);
 
-/* Returns whether members register the topic, or the one whose pop retries it holds. */
+/* Returns whether the topic is the group's %RETRY%group and has had messages, but the group has no
+ * offset there. A push consumer commits its first one some 25 s after its start. */
+bool progress_has_unstarted_retries(struct broker *b, struct slice group, struct slice topic);
+
+/* Returns whether members register the topic, or the one whose pop retries it holds. Unstarted
+ * retries count as registered, also in progress_each_topic(). */
 bool progress_is_registered(struct broker *b, struct slice group, struct slice topic);
 
 /* Returns the end of the queue ids whose lag counts: the readable queues, and beyond them those up

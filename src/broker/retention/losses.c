@@ -2,11 +2,13 @@
  * queue's lowest offset has then passed the group's offset. */
 #include "base/log.h"
 #include "broker/classes/classes.h"
+#include "broker/classes/expiry.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retention/consumers.h"
 #include "broker/retention/state.h"
+#include "meta/names.h"
 #include "store/topic_retention.h"
 
 #include <inttypes.h>
@@ -51,6 +53,15 @@ static int64_t take_range(struct losses *losses, const struct group_queue *queue
     return end - (first > mark ? first : mark);
 }
 
+/* Losses are counted from an offset, so a group that loses retries before its first commit gets the
+ * one at which its consumers begin. */
+static void start_retries(struct broker *b, struct slice group, struct slice topic)
+{
+    if (!progress_has_unstarted_retries(b, group, topic)) return;
+    for (int32_t id = -1; (id = progress_next_queue(b, topic, NULL, id)) >= 0;)
+        offsets_commit(b->offsets, SLICE("retention"), topic, group, id, 0);
+}
+
 /* READ_MESSAGE_GONE is a gap amid a queue, which only a reader finds. */
 void retention_note_read(struct broker *b, const struct group_queue *queue, int64_t offset,
                          const struct read_result *result)
@@ -61,6 +72,7 @@ void retention_note_read(struct broker *b, const struct group_queue *queue, int6
     if (result->status != READ_OFFSET_TOO_SMALL && result->status != READ_MESSAGE_GONE) return;
     struct losses *losses = feature_retention(b);
     if (!losses || store_is_cold(b->store)) return;
+    start_retries(b, queue->group, queue->topic);
     int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
     if (next < 0 || !can_lose(b, offsets_find(b->offsets, queue->topic, queue->group))) return;
     int64_t first = offset > next ? offset : next;
@@ -118,10 +130,39 @@ static void note_deletion_for(void *ctx, const struct group_offsets *offsets)
 
 void retention_note_deletion(struct broker *b, struct slice topic)
 {
-    if (feature_retention(b)) offsets_each_of_topic(b->offsets, topic, note_deletion_for, b);
+    if (!feature_retention(b)) return;
+    if (topic_name_is_retry(topic)) start_retries(b, topic_name_group(topic), topic);
+    offsets_each_of_topic(b->offsets, topic, note_deletion_for, b);
 }
 
 /* --- the periodic check --- */
+
+static void start_expired_retries(struct walk *walk, struct slice group, struct slice topic)
+{
+    struct broker *b = walk->broker;
+    bool has_expired = false;
+    if (!progress_has_unstarted_retries(b, group, topic)) return;
+    for (int32_t id = -1; (id = progress_next_queue(b, topic, NULL, id)) >= 0;) {
+        has_expired |= store_min_offset(b->store, topic, id) > 0;
+        walk->budget -= COST_OF_READ;
+        if (store_is_cold(b->store)) return;
+    }
+    if (has_expired) start_retries(b, group, topic);
+}
+
+static enum walk_result check_groups(struct walk *walk)
+{
+    for (size_t next = walk->at; walk->budget > 0; walk->budget -= COST_OF_ROW, walk->at = next) {
+        const struct group *group = groups_next(walk->broker->groups, &next);
+        struct buf topic = BUF_EMPTY;
+        if (!group) return WALK_DONE;
+        retry_topic_name(group->config.name, &topic);
+        start_expired_retries(walk, group->config.name, buf_slice(&topic));
+        buf_done(&topic);
+        if (store_is_cold(walk->broker->store)) return WALK_COLD;
+    }
+    return WALK_MORE;
+}
 
 static enum walk_result check_row(struct losses *losses, const struct group_offsets *offsets)
 {
@@ -174,7 +215,7 @@ static void end_check(struct walk *walk)
 
 static void begin_check(struct broker *b)
 {
-    static walk_step *const steps[] = {check_rows, prune_marks, skips_prune, NULL};
+    static walk_step *const steps[] = {check_groups, check_rows, prune_marks, skips_prune, NULL};
     struct losses *losses = feature_retention(b);
     uint64_t expiry_count = store_expiry_count(b->store);
     size_t rows = offsets_count(b->offsets);
@@ -223,6 +264,12 @@ static err_t open_retention(struct broker *b)
     return e ? e : read_pause_file(b);
 }
 
+static err_t watch_moves(struct broker *b)
+{
+    classes_watch_reads(b, retention_note_read);
+    return NULL;
+}
+
 static err_t close_marks(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
@@ -233,6 +280,7 @@ const struct feature retention_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct losses),
     .open = open_retention,
+    .start = watch_moves,
     .stop = never_read_stop,
     .close = close_marks,
     .tick = begin_check,

@@ -25,6 +25,9 @@ bool retention_has_skips(const struct broker *b);
 int64_t retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
                                 struct buf *out_commands);
 
+/* Returns whether any of them can be read again. It may leave the store cold. */
+bool retention_shows_skipped(struct broker *b, struct slice reader, const struct topic *topic);
+
 /* Appends the limit that decides what the topic keeps now, such as "reserve.bytes=500". This also
  * works on a slave. */
 void retention_put_limit(struct broker *b, const struct topic *topic, struct buf *out);

@@ -96,6 +96,17 @@ static struct skip find_skip(struct broker *b, const struct group_queue *q)
                       offsets_query(b->offsets, q->topic, q->group, q->queue_id));
 }
 
+bool retention_shows_skipped(struct broker *b, struct slice reader, const struct topic *topic)
+{
+    struct group_queue q = {reader, topic->config.name};
+    for (; retention_has_skips(b) && q.queue_id < topic->config.read_queues; q.queue_id++) {
+        struct skip skip = find_skip(b, &q);
+        if (skip.messages && skip.end > store_min_offset(b->store, q.topic, q.queue_id))
+            return true;
+    }
+    return false;
+}
+
 static void put_reset(struct broker *b, const struct group_queue *q, struct buf *out)
 {
     char address[BROKER_ADDRESS_MAX], ha_address[BROKER_ADDRESS_MAX];

@@ -3,6 +3,7 @@
 #include "broker/why/diagnosis.h"
 
 #include "broker/progress/popped.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 #include "meta/request_modes.h"
 
@@ -176,6 +177,7 @@ static void check_shares(struct diagnosis *diagnosis, const struct examined_topi
     }
 }
 
+/* A new push consumer subscribes to %RETRY%group at once, and pulls it up to 20 s later. */
 static bool pulls_retries(const struct diagnosis *diagnosis)
 {
     const struct broker *broker = diagnosis->broker;
@@ -183,9 +185,30 @@ static bool pulls_retries(const struct diagnosis *diagnosis)
     retry_topic_name(diagnosis->group, &name);
     const struct queue_offsets *queue =
         offsets_of_queue(broker->offsets, buf_slice(&name), diagnosis->scope.stored_as, 0);
+    const struct group *group = groups_find(broker->groups, diagnosis->group);
+    bool will_pull = diagnosis->scope.consumers && group && group->config.retry_queues > 0 &&
+                     map_get(&diagnosis->members->view, buf_slice(&name));
     buf_done(&name);
+    if (will_pull) return true;
     return queue && queue->last.at_ms &&
            tasks_mono_ms(broker->tasks) - queue->last.at_ms <= DIAGNOSIS_QUIET_MS;
+}
+
+bool allocation_awaits_move(const struct diagnosis *diagnosis)
+{
+    struct broker *broker = diagnosis->broker;
+    struct slice reader = diagnosis->scope.stored_as;
+    if (!topic_name_is_retry(diagnosis->topic)) return false;
+    if (slice_eq(topic_name_group(diagnosis->topic), diagnosis->group))
+        return diagnosis->proxied && !diagnosis->scope.consumers;
+    const struct group_offsets *origin =
+        offsets_find(broker->offsets, pop_origin_topic(diagnosis->topic, reader), reader);
+    for (size_t i = 0; origin && i < origin->count; i++) {
+        int64_t pull_ms = origin->queues[i].last.at_ms;
+        if (pull_ms && tasks_mono_ms(broker->tasks) - pull_ms <= DIAGNOSIS_QUIET_MS)
+            return pulls_retries(diagnosis);
+    }
+    return false;
 }
 
 /* gRPC consumers pop in any mode, and push consumers get pop retries through %RETRY%group. */

@@ -116,6 +116,12 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "pop_again",
          .remedy = "Until they are consumed, run a consumer that pops, or a push consumer with the "
                    "group's retryQueueNums above 0"},
+    [CAUSE_RETRIES_MOVING] =
+        {.name = "retries_moving",
+         .remedy_name = "wait_for_move",
+         .remedy = "Wait: the broker moves them within two minutes of its start and of the change "
+                   "of consumers. If this lasts, check that the consumers ask for messages, and "
+                   "that the broker accepts sends"},
     [CAUSE_CONSUMERS_WITHOUT_QUEUE] =
         {.name = "consumers_without_queue",
          .remedy_name = "add_queues_or_pop",
@@ -183,6 +189,9 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "raise_retention",
          .remedy = "The group continues at the oldest stored message. To prevent this, raise "
                    "that limit"},
+    [CAUSE_MESSAGES_RESTORED] = {.name = "restored_messages_passed",
+                                 .remedy_name = "reset_offset",
+                                 .remedy = "That also repeats the messages after them"},
     [CAUSE_MESSAGES_SKIPPED] = {.name = "expired_messages_passed",
                                 .remedy_name = "raise_retention",
                                 .remedy = "That also repeats the messages after them",

@@ -120,6 +120,10 @@ static inline bool diagnosis_covers(const struct diagnosis *diagnosis,
     return !diagnosis->scope.class || consumer->class_id == diagnosis->scope.class_id;
 }
 
+/* Returns whether the current topic has retries of the other kind of consumer, which the broker
+ * will move to where the scope reads (classes/stranded.c). */
+bool allocation_awaits_move(const struct diagnosis *diagnosis);
+
 /* --- findings.c --- */
 
 /* Records a cause for the current topic and scope. Returns true if the caller must now describe it

@@ -44,7 +44,10 @@ static void check_passed(struct diagnosis *diagnosis, const struct topic *topic)
     struct buf commands = BUF_EMPTY;
     int64_t skipped =
         retention_count_skipped(diagnosis->broker, diagnosis->scope.stored_as, topic, &commands);
-    if (skipped && findings_add(diagnosis, CAUSE_MESSAGES_SKIPPED, skipped)) {
+    bool is_restored =
+        skipped && retention_shows_skipped(diagnosis->broker, diagnosis->scope.stored_as, topic);
+    enum cause cause = is_restored ? CAUSE_MESSAGES_RESTORED : CAUSE_MESSAGES_SKIPPED;
+    if (skipped && findings_add(diagnosis, cause, skipped)) {
         findings_describe(diagnosis,
                           "the group has passed %lld messages of %.*s that had expired, but are "
                           "still stored. Once the limit, now %s, keeps them, it gets them with "

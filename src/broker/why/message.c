@@ -1,6 +1,7 @@
 /* Where is a message, and why did a group not get it? (90012; docs/internals/protocol/why.md) */
 #include "broker/handlers.h"
 #include "base/clamped.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/transaction/transaction.h"
 #include "broker/why/duplicates.h"
@@ -250,6 +251,12 @@ static void tell_progress(struct quest *q, const struct message *m)
         verdict_tell(&filter, m, &q->answer);
         verdict_close(&filter);
     }
+    struct slice origin = properties_get(m->properties, SLICE("RETRY_TOPIC"));
+    if (topic_name_is_retry(topic) && m->log_offset < breaks_deleted_offset(b, origin) &&
+        topics_find(b->topics, origin))
+        answer_say(&q->answer, "the message %s is a retry from before topic %.*s was deleted and "
+                   "created again. Unless group %.*s had consumed it by then, it is dropped",
+                   position, SLICE_ARG(origin), SLICE_ARG(q->group));
     if (committed > m->queue_offset)
         answer_say(&q->answer, "group %.*s is past the message %s: its consumer offset is %lld. It "
                    "consumed the message, unless it started or was reset after it. To receive it "

@@ -110,7 +110,16 @@ static void check_requested(struct diagnosis *diagnosis, const struct examined_q
 {
     bool pops = queue->topic->popped;
     int64_t last_ms = pops ? queue->at.pops.popped_ms : queue->at.last_pull.at_ms;
-    if (!is_quiet(queue, last_ms) || !findings_add(diagnosis, CAUSE_NOT_REQUESTED, 1)) return;
+    if (!is_quiet(queue, last_ms)) return;
+    if (allocation_awaits_move(diagnosis)) {
+        if (!findings_add(diagnosis, CAUSE_RETRIES_MOVING, queue->at.lag)) return;
+        findings_describe(diagnosis,
+                          "the group has changed between popping and pulling, and %lld retries in "
+                          "%s wait to be moved to where its consumers read",
+                          (long long)queue->at.lag, name_queue(diagnosis, queue));
+        return;
+    }
+    if (!findings_add(diagnosis, CAUSE_NOT_REQUESTED, 1)) return;
     const char *name = name_queue(diagnosis, queue);
     if (!last_ms) {
         findings_describe(diagnosis, "no consumer has %s %s %s, which has a lag of %lld",

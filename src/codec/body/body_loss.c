@@ -2,6 +2,7 @@
 
 static const struct bean_field preview_fields[] = {
     {"attributes", offsetof(struct change_preview, attributes), &bean_text},
+    {"removesHeir", offsetof(struct change_preview, removes_heir), &bean_bool},
     {"bindsLiteTopic", offsetof(struct change_preview, binds_lite_topic), &bean_bool},
     {"cleansUnusedTopics", offsetof(struct change_preview, cleans_unused_topics), &bean_bool},
     {"deletesTopic", offsetof(struct change_preview, deletes_topic), &bean_bool},

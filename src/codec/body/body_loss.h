@@ -27,6 +27,7 @@ struct change_preview {
     bool binds_lite_topic;      /* The group is not deleted, but becomes a lite group. */
     bool cleans_unused_topics;
     bool forbids_reading;
+    bool removes_heir; /* The group is not deleted, but loses subscription.heir. */
 };
 
 struct loss_row {

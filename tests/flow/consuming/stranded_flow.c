@@ -1,7 +1,10 @@
 /* Retries follow a group that changes between popping and pulling. */
+#include "base/text.h"
 #include "broker/progress/progress.h"
 #include "codec/stored/properties.h"
 #include "flow/consuming/classes_kit.h"
+#include "flow/operations/why_kit.h"
+#include "flow/security/signed_caller.h"
 
 enum { STEP_MS = 10000, STEPS = 12, LEVEL_10_S = 3 };
 
@@ -172,5 +175,125 @@ TEST(stranded, only_the_class_that_popped_gets_the_retry)
     EXPECT(!*await_pull(&other));
     consumer_leave(&c);
     consumer_leave(&other);
+    flow_stop(f);
+}
+
+/* --- what the tools say --- */
+
+static struct slice ask(struct flow *f, int32_t code, const char *body)
+{
+    const char *fields = "topic=A;groupName=G;consumerGroup=G;uniqKey=x1";
+    struct answer *reply =
+        caller_reply(f->caller, signed_begin(f->caller, NULL, code, fields, body), STEP_MS);
+    EXPECT_EQ(reply->frame.code, RESPONSE_SUCCESS);
+    struct slice text = arena_copy(&f->arena, reply->frame.body);
+    answer_free(reply);
+    return text;
+}
+
+static size_t consume_all(struct flow *f)
+{
+    size_t count = 0;
+    for (struct popped got = await_pop(f, "A"); got.count; got = await_pop(f, "A")) {
+        for (size_t i = 0; i < got.count; i++, count++)
+            EXPECT(!pop_ack(f, "G", &got.messages[i]));
+    }
+    return count;
+}
+
+/* The consumer fails two messages of A and one of B, and stops before it commits in %RETRY%G. */
+static struct flow *start_with_young_group(void)
+{
+    struct flow *f = classes_flow_start(modes[0]);
+    struct class_consumer c = consumer_join(f, "c", "A:* B:*");
+    fail_one(&c, "A");
+    fail_one(&c, "B");
+    fail_one(&c, "A");
+    consumer_leave(&c);
+    offsets_remove(f->broker->offsets, SLICE("%RETRY%G"), SLICE("G"));
+    sim_run_for(f->sim, 2 * (int64_t)STEP_MS);
+    flow_restart(f);
+    sim_run_for(f->sim, STEP_MS);
+    return f;
+}
+
+TEST(stranded, a_group_owes_its_retries_before_its_first_commit)
+{
+    struct flow *f = start_with_young_group();
+    why_expect_text(ask(f, REQUEST_WHY_GROUP, ""), "\"lag\":\"3\"");
+    why_expect_text(ask(f, REQUEST_GET_GROUP_SUMMARIES, ""), "\"lag\":3,");
+    why_expect_text(ask(f, REQUEST_PREVIEW_GROUP_DELETION, "{}"), "\"messages\":3");
+    why_expect_text(ask(f, REQUEST_PREVIEW_GROUP_DELETION, "{\"deletesTopic\":true}"), ":\"G\"");
+    EXPECT_EQ(offsets_query(f->broker->offsets, SLICE("%RETRY%G"), SLICE("G"), 0), -1);
+    flow_stop(f);
+}
+
+TEST(stranded, the_deletion_of_a_topic_counts_its_due_retries)
+{
+    struct flow *f = start_with_young_group();
+    flow_evict(f);
+    why_expect_text(ask(f, REQUEST_PREVIEW_TOPIC_CHANGE, "{\"deletesTopic\":true}"),
+                    "created again\",\"group\":\"G\",\"messages\":2");
+    ask(f, REQUEST_DELETE_TOPIC_IN_BROKER, "");
+    flow_make_topic(f, "A", CLASS_QUEUES);
+    why_expect_text(ask(f, REQUEST_WHY_MESSAGE, ""), "is a retry from before topic A was deleted");
+    flow_stop(f);
+}
+
+TEST(stranded, expired_retries_are_logged_and_arrive_when_the_limit_is_taken_back)
+{
+    struct flow *f = start_with_young_group();
+    classes_watch_log();
+    flow_make_topic_with(f, "%RETRY%G", 1, "+reserve.time=0");
+    EXPECT(!await_pop(f, "A").count);
+    classes_expect_log("unconsumed_deleted group=\"G\" topic=\"%RETRY%G\" messages=3");
+    flow_make_topic_with(f, "%RETRY%G", 1, "+reserve.time=72");
+    EXPECT_EQ(consume_all(f), 2);
+    flow_stop(f);
+}
+
+TEST(stranded, expired_retries_that_a_move_passes_are_named_until_a_reset_delivers_them)
+{
+    struct flow *f = start_with_young_group();
+    flow_make_topic_with(f, "%RETRY%G", 1, "+reserve.bytes=1");
+    struct popped got = await_pop(f, "A");
+    EXPECT(got.count == 1 && !pop_ack(f, "G", &got.messages[0]));
+    why_expect_text(ask(f, REQUEST_WHY_GROUP, ""), "expired_messages_passed");
+    flow_make_topic_with(f, "%RETRY%G", 1, "-reserve.bytes");
+    sim_run_for(f->sim, 2 * (int64_t)STEP_MS);
+    why_expect_text(ask(f, REQUEST_WHY_GROUP, ""), "restored_messages_passed");
+    offsets_reset(f->broker->offsets, SLICE("%RETRY%G"), SLICE("G"), 0, 0);
+    EXPECT_EQ(consume_all(f), 2);
+    EXPECT(!text_contains(ask(f, REQUEST_WHY_GROUP, ""), "messages_passed"));
+    flow_stop(f);
+}
+
+TEST(stranded, why_advises_to_wait_for_a_move)
+{
+    struct flow *f = start_with_pop(modes[0], false);
+    sim_run_for(f->sim, 2 * (int64_t)STEP_MS);
+    flow_restart(f);
+    sim_run_for(f->sim, STEP_MS);
+    struct class_consumer c = consumer_join(f, "c", "A:*");
+    EXPECT(!*consumer_poll(&c));
+    offsets_remove(f->broker->offsets, SLICE("%RETRY%G"), SLICE("G")); /* It is not pulled yet. */
+    struct slice why = ask(f, REQUEST_WHY_GROUP, "");
+    why_expect_text(why, "retries_moving");
+    EXPECT(!text_contains(why, "pops_left_behind") && !text_contains(why, "queue_not_requested"));
+    consumer_leave(&c);
+    flow_stop(f);
+}
+
+TEST(stranded, the_removal_of_an_heir_counts_the_classes_without_consumers)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer stable = consumer_join(f, "stable", "A:x");
+    struct class_consumer canary = consumer_join(f, "canary", "A:y");
+    consumer_leave(&canary);
+    classes_send(f, "A", 0, "y1");
+    classes_send(f, "A", 1, "y2");
+    why_expect_text(ask(f, REQUEST_PREVIEW_GROUP_DELETION, "{\"removesHeir\":true}"),
+                    "with the class\",\"group\":\"G\",\"messages\":2");
+    consumer_leave(&stable);
     flow_stop(f);
 }
