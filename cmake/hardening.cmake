@@ -10,6 +10,8 @@ cmake_push_check_state(RESET)
 set(CMAKE_REQUIRED_FLAGS "-O2 -Werror")
 check_c_compiler_flag(-fstack-protector-strong SKYLARK_HAS_STACK_PROTECTOR)
 check_c_compiler_flag(-fstack-clash-protection SKYLARK_HAS_STACK_CLASH_PROTECTION)
+check_c_compiler_flag(-fcf-protection SKYLARK_HAS_CF_PROTECTION)
+check_c_compiler_flag(-mbranch-protection=standard SKYLARK_HAS_BRANCH_PROTECTION)
 check_linker_flag(C "-fPIE;-pie" SKYLARK_HAS_PIE)
 check_linker_flag(C "LINKER:-z,relro,-z,now" SKYLARK_HAS_RELRO)
 check_c_source_compiles("
@@ -17,6 +19,12 @@ check_c_source_compiles("
   #error the compiler does not define it by itself
   #endif
   int main(void) { return 0; }" SKYLARK_COMPILER_FORTIFIES)
+# The C library warns about a level that it or the compiler lacks.
+check_c_source_compiles("
+  #undef _FORTIFY_SOURCE
+  #define _FORTIFY_SOURCE 3
+  #include <string.h>
+  int main(void) { return 0; }" SKYLARK_HAS_FORTIFY_3)
 cmake_pop_check_state()
 
 if(SKYLARK_HAS_STACK_PROTECTOR)
@@ -24,6 +32,12 @@ if(SKYLARK_HAS_STACK_PROTECTOR)
 endif()
 if(SKYLARK_HAS_STACK_CLASH_PROTECTION)
   add_compile_options(-fstack-clash-protection)
+endif()
+if(SKYLARK_HAS_CF_PROTECTION)
+  add_compile_options(-fcf-protection)
+endif()
+if(SKYLARK_HAS_BRANCH_PROTECTION)
+  add_compile_options(-mbranch-protection=standard)
 endif()
 if(SKYLARK_HAS_RELRO)
   add_link_options("LINKER:-z,relro,-z,now")
@@ -41,5 +55,5 @@ get_directory_property(inherited_definitions COMPILE_DEFINITIONS)
 set(given_flags "${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}} ${CMAKE_CXX_FLAGS} $ENV{CXXFLAGS}
   ${inherited_options} ${inherited_definitions}")
 if(NOT SKYLARK_COMPILER_FORTIFIES AND NOT given_flags MATCHES "_FORTIFY_SOURCE")
-  add_compile_definitions(_FORTIFY_SOURCE=2)
+  add_compile_definitions(_FORTIFY_SOURCE=$<IF:$<BOOL:${SKYLARK_HAS_FORTIFY_3}>,3,2>)
 endif()
