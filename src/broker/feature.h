@@ -56,9 +56,13 @@ struct feature {
      * off now, also for moves in flight. It runs on any master, draining or not, and changes
      * nothing. If it leaves the store cold, the tally is discarded and it runs again. */
     void (*count_blockers)(struct broker *b, struct drain_tally *tally);
+
+    /* Asserts the feature's invariants, and changes nothing. Only tests call it, between events. */
+    void (*check_invariants)(struct broker *b);
 };
 
 /* Each calls the hook of its name in all features. */
+void broker_check_invariants(struct broker *b);
 void broker_configured(struct broker *b, struct slice text);
 void broker_topic_deleted(struct broker *b, struct slice topic);
 void broker_deletions_confirmed(struct broker *b);

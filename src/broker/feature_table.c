@@ -76,6 +76,11 @@ err_t features_close(struct features *f, bool offsets_saved)
     return e;
 }
 
+void broker_check_invariants(struct broker *b)
+{
+    FEATURES_CALL(b->features, check_invariants, b);
+}
+
 void broker_configured(struct broker *b, struct slice text)
 {
     FEATURES_CALL(b->features, configured, b, text);
