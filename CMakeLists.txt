@@ -15,6 +15,7 @@ option(SKYLARK_MIMALLOC "link mimalloc (never together with sanitizers)" ${PROJE
 option(SKYLARK_LTO "optimize across files, as releases are: 5 to 10 % less CPU time, and a slower build" OFF)
 option(SKYLARK_TESTS "build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(SKYLARK_FUZZ "build the fuzz targets (needs clang)" OFF)
+option(SKYLARK_COVERAGE "count what runs, for tools/coverage (needs clang)" OFF)
 
 add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-Wall -Wextra $<$<BOOL:${PROJECT_IS_TOP_LEVEL}>:-Werror> -Wshadow $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> -Wno-missing-field-initializers $<$<C_COMPILER_ID:GNU>:-Wno-maybe-uninitialized> -fno-strict-aliasing)
@@ -44,6 +45,10 @@ endif()
 if(CMAKE_BUILD_TYPE MATCHES "^(Release|RelWithDebInfo|MinSizeRel)$"
    AND NOT (SKYLARK_SANITIZE OR SKYLARK_THREAD_SANITIZE OR SKYLARK_FUZZ))
   include(cmake/hardening.cmake)
+endif()
+
+if(SKYLARK_COVERAGE)
+  include(cmake/coverage.cmake)
 endif()
 
 if(SKYLARK_LTO)
