@@ -33,14 +33,14 @@ target_link_libraries(group_proxy PUBLIC failover_world proxy grpc)
 room_test(failover_applications_test SOURCES applications.c applications_flow.c compaction_flow.c
   USES group_proxy client)
 
+add_subdirectory(model)
 add_subdirectory(definitions)
 add_subdirectory(mqtt)
-add_subdirectory(resizing)
 add_subdirectory(storage)
 
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)
-  foreach(program failover_sim definitions_sim resizing_sim storage_sim)
+  foreach(program failover_sim definitions_sim skylark_sim storage_sim)
     target_link_libraries(${program} PRIVATE
       "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")
   endforeach()

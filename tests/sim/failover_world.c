@@ -10,20 +10,25 @@ enum {
     OFFSETS_SETTLE_MS = 1500, /* for a commit, and for its way into the log */
 };
 
-struct world *world_new(uint64_t seed, const struct replica_group_options *options, int min_copies)
+void world_init(struct world *w, struct ledger *ledger, const struct replica_group_options *options,
+                int min_copies)
 {
-    struct world *w = must_zero(sizeof *w);
-    struct sim_options network = sim_options_default(seed);
-    w->sim = sim_new(&network);
-    w->ledger = ledger_new(w->sim);
+    *w = (struct world){.sim = ledger->sim, .ledger = ledger};
     w->group = replica_group_new(w->ledger, options);
     replica_monitor_init(&w->monitor, w->group, min_copies);
     group_client_init(&w->admin, w->group, 1, NULL);
     group_client_pin(&w->admin, &w->group->hosts[0]);
+}
+
+struct world *world_new(uint64_t seed, const struct replica_group_options *options, int min_copies)
+{
+    struct world *w = must_alloc(sizeof *w);
+    struct sim_options network = sim_options_default(seed);
+    world_init(w, ledger_new(sim_new(&network)), options, min_copies);
     return w;
 }
 
-void world_free(struct world *w)
+void world_done(struct world *w)
 {
     if (w->has_clients) {
         for (int i = 0; i < WORLD_PRODUCERS; i++)
@@ -33,6 +38,11 @@ void world_free(struct world *w)
     }
     group_client_done(&w->admin);
     replica_monitor_done(&w->monitor);
+}
+
+void world_free(struct world *w)
+{
+    world_done(w);
     replica_group_free(w->group);
     ledger_free(w->ledger);
     sim_free(w->sim);

@@ -26,6 +26,10 @@ struct world {
 /* Returns a world whose replicas are down. An acknowledgement must have `min_copies` copies. */
 struct world *world_new(uint64_t seed, const struct replica_group_options *options, int min_copies);
 void world_free(struct world *w);
+/* The same on the caller's ledger. The caller frees `group` after world_done(). */
+void world_init(struct world *w, struct ledger *ledger, const struct replica_group_options *options,
+                int min_copies);
+void world_done(struct world *w);
 /* Creates the topic on a host, and starts the consumers and the producers, which are idle. */
 void world_start_clients(struct world *w, struct host *h);
 /* Starts all replicas, waits for the group to form, and starts the clients. */

@@ -1,6 +1,6 @@
 /* producers.c: producers that state the layout's version, or send without a key. */
 #include "sim/group_proxy.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@ enum { PRODUCERS = 4, PAUSE_MAX_MS = 2000, NEAR_MS = 8000 };
 
 static const struct role {
     const char *name;
-    enum model_topic topic;
+    int topic;
     int first_key; /* 0: no keys. The stock producer has the lowest ones. */
     bool grpc;
 } roles[PRODUCERS] = {
@@ -26,7 +26,9 @@ struct producer {
     struct sky_client *client;
     struct sky_producer *handle;
     struct send *in_flight;
+    const char *feature; /* that the send in flight uses, or NULL */
     int64_t sent_ms;
+    bool has_recovered; /* A send has succeeded since the faults ended. */
 };
 
 struct producers {
@@ -42,12 +44,16 @@ static void on_sent(void *user, const struct sky_error *e, const struct sky_rece
     int took_ms = (int)(sim_now_ms(m->sim) - p->sent_ms);
     const char *result = e ? sky_error_text(e) : sky_receipt_broker(receipt);
     p->in_flight = NULL;
-    log_info("sim.sent id=%s topic=%s key=%d ms=%d result=\"%s\"", s->id, topic_names[s->topic],
+    log_info("sim.sent id=%s topic=%s key=%d ms=%d result=\"%s\"", s->id, m->history.topics[s->topic].name,
              s->key, took_ms, result);
-    if (!e && sky_receipt_stored(receipt) == SKY_STORED) history_acknowledge(&m->history, s);
-    if (!m->has_faults && (e || took_ms > PAUSE_MAX_MS))
+    if (!e && sky_receipt_stored(receipt) == SKY_STORED) {
+        history_acknowledge(&m->history, s);
+        if (p->feature) model_use(m, p->feature, s);
+        p->has_recovered = m->is_ending;
+    }
+    if (!m->has_faults && !m->may_pause && (e || took_ms > PAUSE_MAX_MS))
         ledger_fail(m->ledger, "paused: send %s to %s took %d ms without a fault: %s", s->id,
-                    topic_names[s->topic], took_ms, result);
+                    m->history.topics[s->topic].name, took_ms, result);
 }
 
 static void delay(struct producer *p, struct sky_message *message)
@@ -63,10 +69,11 @@ static void delay(struct producer *p, struct sky_message *message)
 static void transmit(struct producer *p, struct send *s)
 {
     struct model *m = p->model;
-    struct sky_message *message = sky_message_new(topic_names[s->topic], s->id, strlen(s->id));
+    struct sky_message *message = sky_message_new(m->history.topics[s->topic].name, s->id, strlen(s->id));
     struct sky_send_options *how = sky_send_options_new();
     __typeof__(sky_producer_send_async) *send = sky_producer_send_async;
     int kind = model_draw(m, 8);
+    p->feature = p->role->grpc ? "grpc-send" : NULL;
     if (s->key) {
         char key[ID_BYTES];
         snprintf(key, sizeof key, "key-%d", s->key);
@@ -76,8 +83,13 @@ static void transmit(struct producer *p, struct send *s)
         delay(p, message);
     } else if (kind == 3) {
         send = sky_producer_send_half_async;
+        p->feature = "transaction";
     } else {
         s->treatment = (enum treatment)model_draw(m, TREATMENT_COUNT);
+    }
+    EACH_WORKLOAD(m, a)
+    {
+        if (a->workload->on_send) a->workload->on_send(m, a->state, s, message);
     }
     library_check(m, send(p->handle, message, how, on_sent, p));
     sky_send_options_free(how);
@@ -88,7 +100,7 @@ static void transmit(struct producer *p, struct send *s)
 static void send_next(struct producer *p)
 {
     struct model *m = p->model;
-    enum model_topic topic = p->role->topic;
+    int topic = p->role->topic;
     int key = p->role->first_key;
     if (key) key += model_draw(m, topic == TOPIC_COMPACTED ? KEYS_MAX - key : KEYS_PER_PRODUCER);
     if (topic == TOPIC_PLAIN && !model_draw(m, 3)) topic = TOPIC_LOCAL;
@@ -97,10 +109,26 @@ static void send_next(struct producer *p)
     if (p->in_flight) transmit(p, p->in_flight);
 }
 
-void producers_step(struct producers *all)
+static void step(struct model *m, void *state)
 {
+    struct producers *all = state;
     for (struct producer *p = all->each; p < all->each + PRODUCERS; p++)
-        if (!p->in_flight && model_wants_send(p->model)) send_next(p);
+        if (!p->in_flight && model_wants_send(m)) send_next(p);
+}
+
+static bool sends_again(void *producer)
+{
+    struct producer *p = producer;
+    if (!p->has_recovered && !p->in_flight && !model_draw(p->model, 4)) send_next(p);
+    return p->has_recovered;
+}
+
+static void settle(struct model *m, void *state)
+{
+    struct producers *all = state;
+    for (struct producer *p = all->each; p < all->each + PRODUCERS; p++)
+        if (!model_wait(m, sends_again, p))
+            ledger_fail(m->ledger, "stuck: no send of producer %s succeeds", p->role->name);
 }
 
 static enum sky_transaction commit(void *user, const struct sky_message *message)
@@ -110,9 +138,9 @@ static enum sky_transaction commit(void *user, const struct sky_message *message
     return SKY_TRANSACTION_COMMIT;
 }
 
-struct producers *producers_new(struct model *m)
+static void start(struct model *m, void *state)
 {
-    struct producers *all = must_zero(sizeof *all);
+    struct producers *all = state;
     all->proxy = group_proxy_new(m->ledger);
     for (int i = 0; i < PRODUCERS; i++) {
         struct producer *p = &all->each[i];
@@ -123,16 +151,26 @@ struct producers *producers_new(struct model *m)
         library_check(m, sky_producer_open(p->client, o, &p->handle));
         sky_producer_options_free(o);
     }
-    return all;
 }
 
-void producers_free(struct producers *all)
+static void stop(struct model *m, void *state)
 {
+    struct producers *all = state;
     for (struct producer *p = all->each; p < all->each + PRODUCERS; p++) {
-        library_shut_down(p->model, p->client);
+        library_shut_down(m, p->client);
         sky_producer_free(p->handle);
         sky_client_free(p->client);
     }
     group_proxy_free(all->proxy);
-    free(all);
 }
+
+const struct workload producers_workload = {
+    .name = "producers",
+    .percent = 100,
+    .state_bytes = sizeof(struct producers),
+    .start = start,
+    .step = step,
+    .stop = stop,
+    .settle = settle,
+    .features = NAMES("grpc-send", "transaction"),
+};

@@ -1,11 +1,11 @@
 /* commands.c: the operator's tool, on a simulated loop. */
 #include "admin/admin.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
 
-enum { LINE_BYTES = 160, WORDS_MAX = 16, RETRY_MS = 700, TAIL_BYTES = 280 };
+enum { LINE_BYTES = 512, WORDS_MAX = 40, RETRY_MS = 700, TAIL_BYTES = 280 };
 
 struct command {
     struct model *model;
@@ -46,7 +46,7 @@ struct command *command_start(struct model *m, const char *line)
     log_info("sim.command line=\"%s\"", line);
     c->model = m;
     snprintf(c->line, sizeof c->line, "%s", line);
-    snprintf(c->words, sizeof c->words, "admin %.150s", line);
+    snprintf(c->words, sizeof c->words, "admin %.500s", line);
     c->stream = open_memstream(&c->output, &c->output_bytes);
     sim_call(m->tool_loop, start, c);
     return c;

@@ -5,7 +5,7 @@
 #include "cluster/links.h"
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdlib.h>
 
@@ -62,7 +62,7 @@ static void on_polled(struct link_request *request, err_t e, const struct frame 
 
 static void poll_route(struct stock_producer *p)
 {
-    struct route_header header = {.topic = slice_text(topic_names[TOPIC_FIFO])};
+    struct route_header header = {.topic = slice_text(p->model->history.topics[TOPIC_FIFO].name)};
     p->next_poll_ms = INT64_MAX;
     links_send(&p->links, SLICE(GROUP_NAMESRV), &p->poll,
                (struct rpc_request){.code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
@@ -77,7 +77,7 @@ static void on_sent(struct link_request *request, err_t e, const struct frame *r
     log_info("sim.sent id=%s code=%d", p->in_flight->id, e ? -1 : reply->code);
     if (!e && reply->code == RESPONSE_SUCCESS) {
         history_acknowledge(&p->model->history, p->in_flight);
-        p->model->stock_sends++;
+        model_use(p->model, "stock-send", p->in_flight);
     }
     p->in_flight = NULL;
     err_free(e);
@@ -94,7 +94,7 @@ static void send_next(struct stock_producer *p)
     log_info("sim.stock_send id=%s key=%d broker=%.*s queue=%d of=%d", p->in_flight->id, key,
              SLICE_ARG(queue.broker), queue.id, p->queue_count);
     struct send_header header = {.producer_group = SLICE("stock"),
-                                 .topic = slice_text(topic_names[TOPIC_FIFO]),
+                                 .topic = slice_text(p->model->history.topics[TOPIC_FIFO].name),
                                  .default_topic = SLICE("TBW102"),
                                  .default_topic_queue_nums = 4,
                                  .queue_id = queue.id};
@@ -106,24 +106,35 @@ static void send_next(struct stock_producer *p)
                                     .timeout_ms = TIMEOUT_MS});
 }
 
-void stock_producer_step(struct stock_producer *p)
+static void step(struct model *m, void *state)
 {
-    if (sim_now_ms(p->model->sim) >= p->next_poll_ms) poll_route(p);
-    if (p->queue_count && !p->in_flight && model_wants_send(p->model)) send_next(p);
+    struct stock_producer *p = state;
+    if (sim_now_ms(m->sim) >= p->next_poll_ms) poll_route(p);
+    if (p->queue_count && !p->in_flight && model_wants_send(m)) send_next(p);
 }
 
-struct stock_producer *stock_producer_new(struct model *m)
+static void start(struct model *m, void *state)
 {
-    struct stock_producer *p = must_alloc(sizeof *p);
+    struct stock_producer *p = state;
     *p = (struct stock_producer){m, .poll.done = on_polled, .send.done = on_sent,
                                  .arena = ARENA_EMPTY};
     links_init(&p->links, sim_loop_new(m->client_process), NULL);
-    return p;
 }
 
-void stock_producer_free(struct stock_producer *p)
+static void stop(struct model *m, void *state)
 {
+    struct stock_producer *p = state;
+    (void)m;
     links_done(&p->links);
     arena_done(&p->arena);
-    free(p);
 }
+
+const struct workload stock_producer_workload = {
+    .name = "stock-producer",
+    .percent = 60,
+    .state_bytes = sizeof(struct stock_producer),
+    .start = start,
+    .step = step,
+    .stop = stop,
+    .features = NAMES("stock-send"),
+};

@@ -1,7 +1,7 @@
 /* devices.c: two MQTT gateways, with the devices and the oracle of the MQTT model. */
 #include "mqtt_gateway/mqtt_gateway.h"
 #include "sim/mqtt/device.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdlib.h>
 
@@ -28,8 +28,11 @@ static const struct device *find_unfinished(const struct devices *all)
     return NULL;
 }
 
-void devices_note_record(struct devices *all, struct slice body)
+void devices_note_record(struct model *m, struct slice body)
 {
+    struct devices *all = model_state(m, "devices");
+    if (!all) return;
+    model_use(m, "mqtt", NULL);
     uint32_t number = body.n >= 4 ? get_be32(body.p) : 0;
     if (number && number <= (uint32_t)all->oracle.count) all->oracle.notes[number - 1].records++;
 }
@@ -63,7 +66,7 @@ static void settle(struct devices *all)
         ledger_fail(all->model->ledger, "lost: no consumer got MQTT message %d", note->number);
 }
 
-void devices_subscribe(struct devices *all)
+static void subscribe(struct devices *all)
 {
     settle(all);
     for (int i = 0; i < USED_DEVICES; i++) {
@@ -76,9 +79,9 @@ void devices_subscribe(struct devices *all)
     device_leave(&all->each[SLEEPER], EXIT_DISCONNECT, 0);
 }
 
-void devices_step(struct devices *all)
+static void step(struct model *m, void *state)
 {
-    struct model *m = all->model;
+    struct devices *all = state;
     if (!model_wants_send(m) || all->oracle.count >= PUBLISHES_MAX) return;
     struct device *d = &all->each[1 + model_draw(m, USED_DEVICES - 1)];
     struct note draft = {.topic = model_draw(m, TOPICS)};
@@ -88,8 +91,10 @@ void devices_step(struct devices *all)
     if (!model_draw(m, 16)) device_leave(d, EXIT_DROP, model_draw(m, OFFLINE_MS));
 }
 
-int devices_verify(struct devices *all)
+/* Checks sessions and retained messages. */
+static void verify(struct model *m, void *state)
 {
+    struct devices *all = state;
     device_set_mood(&all->each[SLEEPER], DEVICE_PLAIN);
     device_set_mood(&all->each[AUDITOR], DEVICE_PLAIN);
     settle(all);
@@ -97,12 +102,12 @@ int devices_verify(struct devices *all)
     for (int topic = 0; topic < TOPICS; topic++)
         device_publish(&all->each[topic % USED_DEVICES], (struct note){.topic = topic, .qos = 2});
     settle(all);
-    return all->oracle.count;
+    model_count(m, "MQTT messages", all->oracle.count);
 }
 
-struct devices *devices_new(struct model *m)
+static void start(struct model *m, void *state)
 {
-    struct devices *all = must_zero(sizeof *all);
+    struct devices *all = state;
     struct loop *loop = sim_loop_new(m->client_process);
     all->model = m;
     all->oracle.ledger = m->ledger;
@@ -121,16 +126,29 @@ struct devices *devices_new(struct model *m)
         device_init(&all->each[i], i, &all->oracle, loop);
         if (i < USED_DEVICES) device_set_mood(&all->each[i], DEVICE_CALM);
     }
-    return all;
+    subscribe(all);
 }
 
-void devices_free(struct devices *all)
+static void stop(struct model *m, void *state)
 {
+    struct devices *all = state;
+    (void)m;
     for (int i = 0; i < DEVICES; i++)
         device_done(&all->each[i]);
     for (int i = 0; i < GATEWAYS; i++)
         gateway_free(all->gateways[i]);
     config_done(&all->config);
     buf_done(&all->oracle.payload);
-    free(all);
 }
+
+const struct workload devices_workload = {
+    .name = "devices",
+    .percent = 40,
+    .state_bytes = sizeof(struct devices),
+    .start = start,
+    .step = step,
+    .stop = stop,
+    .settle = verify,
+    .events = NAMES("MQTT messages"),
+    .features = NAMES("mqtt"),
+};

@@ -1,6 +1,6 @@
 /* library.c: the start and end of a libskylark client. */
 #include "sim/group_proxy.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 void library_check(struct model *m, struct sky_error *e)
 {

@@ -1,14 +1,13 @@
 /* consumers.c: one libskylark consumer for each group. They fail messages, and go offline. */
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdlib.h>
 
 enum { INVISIBLE_MS = 2000, WAIT_MS = 5000, ERROR_PAUSE_MS = 500, OFFLINE_MS = 15000 };
-enum { LIBRARY_READERS = BROADCAST };
 
 struct consumer {
     struct model *model;
-    enum reader reader;
+    int reader;
     struct loop *loop;
     struct sky_client *client; /* NULL while it is offline */
     struct sky_push_consumer *push;
@@ -18,9 +17,24 @@ struct consumer {
 };
 
 struct consumers {
-    struct model *model;
-    struct consumer each[LIBRARY_READERS];
+    int count;
+    struct consumer each[READERS_MAX];
 };
+
+static void note_receipt(struct consumer *c, struct send *s, const struct sky_message *message)
+{
+    struct model *m = c->model;
+    const struct reader_group *group = &m->history.readers[c->reader];
+    model_use(m, group->pops ? "pop" : "pull", s);
+    if (group->is_ordered && s->topic != TOPIC_COMPACTED) model_use(m, "order", s);
+    if (s->topic == TOPIC_COMPACTED) model_use(m, "compaction", s);
+    if (s->due_wall_ms) model_use(m, "timer", s);
+    if (sky_message_reconsume_times(message)) model_use(m, "retry", s);
+    EACH_WORKLOAD(m, a)
+    {
+        if (a->workload->on_receive) a->workload->on_receive(m, a->state, s, c->reader, message);
+    }
+}
 
 /* Returns NULL for a message that is not in the history. */
 static struct send *receive(struct consumer *c, const struct sky_message *message)
@@ -28,17 +42,19 @@ static struct send *receive(struct consumer *c, const struct sky_message *messag
     struct slice body;
     body.p = sky_message_body(message, &body.n);
     if (!strcmp(sky_message_topic(message), LEDGER_TOPIC)) {
-        devices_note_record(c->model->devices, body);
+        devices_note_record(c->model, body);
         return NULL;
     }
     log_info("sim.received id=%.*s group=%s broker=%s queue=%d offset=%d retries=%d",
-             SLICE_ARG(body), reader_groups[c->reader].name, sky_message_broker(message),
+             SLICE_ARG(body), c->model->history.readers[c->reader].name, sky_message_broker(message),
              sky_message_queue_id(message), (int)sky_message_queue_offset(message),
              sky_message_reconsume_times(message));
     int group = sky_message_broker(message)[strlen("broker-")] - 'a';
     struct position at = {1 + group + GROUPS * sky_message_queue_id(message),
                           sky_message_queue_offset(message)};
-    return history_receive(&c->model->history, c->reader, body, at, tasks_wall_ms(&c->loop->tasks));
+    struct send *s = history_receive(&c->model->history, c->reader, body, at, tasks_wall_ms(&c->loop->tasks));
+    if (s) note_receipt(c, s, message);
+    return s;
 }
 
 static bool fails_by_chance(struct consumer *c, const struct sky_message *message)
@@ -60,7 +76,7 @@ static enum sky_consumed on_pushed(void *user, struct sky_consume_context *conte
     struct consumer *c = user;
     struct send *s = count ? receive(c, messages[0]) : NULL;
     if (!s) return SKY_CONSUMED;
-    int32_t level = c->model->is_ending ? 0 : choose_retry_level(s, messages[0]);
+    int32_t level = c->model->is_ending || c->reader != PLAIN_PULL ? 0 : choose_retry_level(s, messages[0]);
     sky_consume_context_set_delay_level(context, level);
     if (level || (c->reader == ORDERED_PULL && fails_by_chance(c, messages[0])))
         return SKY_CONSUME_LATER;
@@ -87,7 +103,7 @@ static void on_popped(void *user, const struct sky_error *e, struct sky_messages
 static void open_handle(struct consumer *c)
 {
     struct model *m = c->model;
-    const struct reader_group *group = &reader_groups[c->reader];
+    const struct reader_group *group = &c->model->history.readers[c->reader];
     if (group->pops) {
         struct sky_simple_consumer_options *o = sky_simple_consumer_options_new(group->name);
         sky_simple_consumer_options_set_ordered(o, group->is_ordered);
@@ -97,7 +113,7 @@ static void open_handle(struct consumer *c)
     }
     struct sky_push_consumer_options *o = sky_push_consumer_options_new(group->name);
     sky_push_consumer_options_set_ordered(o, group->is_ordered);
-    if (c->reader == LATE_PULL)
+    if (group->starts_late)
         library_check(m, sky_push_consumer_options_set_start(o, SKY_START_FIRST, 0));
     library_check(m, sky_push_consumer_open(c->client, o, on_pushed, c, &c->push));
     sky_push_consumer_options_free(o);
@@ -105,14 +121,14 @@ static void open_handle(struct consumer *c)
 
 static void go_online(struct consumer *c)
 {
-    const struct reader_group *group = &reader_groups[c->reader];
+    const struct reader_group *group = &c->model->history.readers[c->reader];
     log_info("sim.online group=%s", group->name);
     c->client = library_open(c->model, c->loop, group->name, false);
     open_handle(c);
     if (c->reader == PLAIN_PULL)
         library_check(c->model, sky_push_consumer_subscribe(c->push, LEDGER_TOPIC, NULL));
-    for (int topic = 0; topic < TOPIC_COUNT; topic++) {
-        const char *name = topic_names[topic];
+    for (int topic = 0; topic < c->model->history.topic_count; topic++) {
+        const char *name = c->model->history.topics[topic].name;
         if (group->topics >> topic & 1)
             library_check(c->model, c->push ? sky_push_consumer_subscribe(c->push, name, NULL)
                                             : sky_simple_consumer_subscribe(c->simple, name, NULL));
@@ -128,11 +144,11 @@ static void free_client(struct consumer *c)
                            .online_ms = c->online_ms};
 }
 
-void consumers_step(struct consumers *all)
+static void step(struct model *m, void *state)
 {
-    struct model *m = all->model;
+    struct consumers *all = state;
     int64_t now_ms = sim_now_ms(m->sim);
-    for (struct consumer *c = all->each; c < all->each + LIBRARY_READERS; c++) {
+    for (struct consumer *c = all->each; c < all->each + all->count; c++) {
         if (c->is_closing && client_is_over(c->client)) free_client(c);
         if (!c->client && (m->is_ending || now_ms >= c->online_ms)) go_online(c);
         if (!c->simple || c->is_closing || now_ms < c->next_receive_ms) continue;
@@ -142,35 +158,49 @@ void consumers_step(struct consumers *all)
     }
 }
 
-void consumers_disturb(struct consumers *all)
+void consumers_disturb(struct model *m)
 {
-    struct model *m = all->model;
-    struct consumer *c = &all->each[model_draw(m, LIBRARY_READERS)];
+    struct consumers *all = model_state(m, "consumers");
+    if (!all) return;
+    struct consumer *c = &all->each[model_draw(m, all->count)];
     if (!c->client || c->is_closing) return;
-    log_info("sim.offline group=%s", reader_groups[c->reader].name);
+    log_info("sim.offline group=%s", c->model->history.readers[c->reader].name);
     c->is_closing = true;
     c->online_ms = sim_now_ms(m->sim) + model_draw(m, OFFLINE_MS);
     client_shutdown_begin(c->client, NULL, NULL);
 }
 
-struct consumers *consumers_new(struct model *m)
+static void start(struct model *m, void *state)
 {
-    struct consumers *all = must_zero(sizeof *all);
-    all->model = m;
-    for (int i = 0; i < LIBRARY_READERS; i++) {
-        all->each[i] = (struct consumer){m, (enum reader)i, sim_loop_new(m->client_process)};
-        all->each[i].is_slow = model_draw(m, 2);
+    struct consumers *all = state;
+    for (int i = 0; i < m->history.reader_count; i++) {
+        const struct reader_group *group = &m->history.readers[i];
+        if (group->is_external) continue;
+        if (group->pops && group->is_ordered)
+            command_run(m, "group create %s --consume-message-orderly true", group->name);
+        struct consumer *c = &all->each[all->count++];
+        *c = (struct consumer){m, i, sim_loop_new(m->client_process)};
+        c->is_slow = model_draw(m, 2);
+        c->online_ms = group->starts_late ? INT64_MAX : 0;
     }
-    all->each[LATE_PULL].online_ms = INT64_MAX;
-    return all;
 }
 
-void consumers_free(struct consumers *all)
+static void stop(struct model *m, void *state)
 {
-    for (struct consumer *c = all->each; c < all->each + LIBRARY_READERS; c++) {
+    struct consumers *all = state;
+    for (struct consumer *c = all->each; c < all->each + all->count; c++) {
         c->is_closing = true;
-        if (c->client) library_shut_down(all->model, c->client);
+        if (c->client) library_shut_down(m, c->client);
         free_client(c);
     }
-    free(all);
 }
+
+const struct workload consumers_workload = {
+    .name = "consumers",
+    .percent = 100,
+    .state_bytes = sizeof(struct consumers),
+    .start = start,
+    .step = step,
+    .stop = stop,
+    .features = NAMES("pull", "pop", "order", "compaction", "timer", "retry"),
+};

@@ -1,19 +1,23 @@
 /* stock_broadcaster.c: reads all queues as a broadcasting consumer of the Java remoting client
  * does.
  *
- * It learns queues only by polling routes, and starts each at the end that it has then.
+ * It learns queues only by polling routes, and starts each at the end that it has then. It runs
+ * only in seeds without faults, because brokers know it only while it is connected.
  */
 #include "cluster/links.h"
 #include "codec/body/body_heartbeat.h"
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/record.h"
-#include "sim/resizing/model.h"
+#include "sim/model/model.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 3000, POLL_MS = 9000, PULL_MS = 500, QUEUES_MAX = 8, TOPICS = TOPIC_COMPACTED };
+
+static const struct reader_group reader = {"broadcast", PLAIN_TOPICS | 1 << TOPIC_FIFO,
+                                           .is_external = true};
 
 struct read_queue {
     struct stock_broadcaster *owner;
@@ -32,6 +36,7 @@ struct read_topic {
 
 struct stock_broadcaster {
     struct model *model;
+    int reader;
     struct links links;
     struct read_topic topics[TOPICS];
 };
@@ -49,8 +54,8 @@ static void send_heartbeat(struct stock_broadcaster *c, struct slice address, st
     struct buf body = BUF_EMPTY;
     for (int i = 0; i < TOPICS; i++)
         err_free(
-            subscription_parse(slice_text(topic_names[i]), SLICE("*"), arena, &subscriptions[i]));
-    struct heartbeat_consumer consumer = {.group = slice_text(reader_groups[BROADCAST].name),
+            subscription_parse(slice_text(c->model->history.topics[i].name), SLICE("*"), arena, &subscriptions[i]));
+    struct heartbeat_consumer consumer = {.group = slice_text(reader.name),
                                           .type = CONSUME_PASSIVELY,
                                           .model = MODEL_BROADCASTING,
                                           .subscriptions = {subscriptions, TOPICS}};
@@ -105,16 +110,18 @@ static void on_read(struct link_request *request, err_t e, const struct frame *r
     queue->offset = offset;
     for (struct slice rest = reply->body; rest.n && record_read(rest, &message) == RECORD_WHOLE;
          rest = slice_skip(rest, record_total_size(rest.p))) {
-        struct send *s = history_receive(&m->history, BROADCAST, message.body, (struct position){0},
+        struct send *s = history_receive(&m->history, queue->owner->reader, message.body, (struct position){0},
                                          tasks_wall_ms(rpc_tasks(queue->owner->links.loop)));
-        if (s) history_consume(&m->history, BROADCAST, s);
+        if (!s) continue;
+        model_use(m, "broadcast", s);
+        history_consume(&m->history, queue->owner->reader, s);
     }
 }
 
 static void read_queue(struct read_queue *queue, struct slice topic, int32_t id)
 {
     struct max_offset_header end = {.topic = topic, .queue_id = id};
-    struct pull_header pull = {.consumer_group = slice_text(reader_groups[BROADCAST].name),
+    struct pull_header pull = {.consumer_group = slice_text(reader.name),
                                .topic = topic,
                                .queue_id = id,
                                .queue_offset = queue->offset,
@@ -127,12 +134,14 @@ static void read_queue(struct read_queue *queue, struct slice topic, int32_t id)
     links_send(&queue->owner->links, slice_text(queue->address), &queue->request, request);
 }
 
-void stock_broadcaster_step(struct stock_broadcaster *c)
+static void step(struct model *m, void *state)
 {
-    int64_t now_ms = sim_now_ms(c->model->sim);
+    struct stock_broadcaster *c = state;
+    if (m->has_faults) return;
+    int64_t now_ms = sim_now_ms(m->sim);
     for (int i = 0; i < TOPICS; i++) {
         struct read_topic *topic = &c->topics[i];
-        struct route_header header = {.topic = slice_text(topic_names[i])};
+        struct route_header header = {.topic = slice_text(c->model->history.topics[i].name)};
         for (int k = 0; k < GROUPS * QUEUES_MAX; k++) {
             if (topic->queues[k].address[0] && now_ms >= topic->queues[k].next_ms)
                 read_queue(&topic->queues[k], header.topic, k % QUEUES_MAX);
@@ -145,21 +154,33 @@ void stock_broadcaster_step(struct stock_broadcaster *c)
     }
 }
 
-struct stock_broadcaster *stock_broadcaster_new(struct model *m)
+static void start(struct model *m, void *state)
 {
-    struct stock_broadcaster *c = must_zero(sizeof *c);
+    struct stock_broadcaster *c = state;
     c->model = m;
+    if (!m->has_faults) c->reader = history_add_reader(&m->history, &reader);
     links_init(&c->links, sim_loop_new(m->client_process), NULL);
     for (struct read_topic *topic = c->topics; topic < c->topics + TOPICS; topic++) {
         *topic = (struct read_topic){c, .poll.done = on_polled};
         for (int i = 0; i < GROUPS * QUEUES_MAX; i++)
             topic->queues[i] = (struct read_queue){c, .request.done = on_read, .offset = -1};
     }
-    return c;
 }
 
-void stock_broadcaster_free(struct stock_broadcaster *c)
+static void stop(struct model *m, void *state)
 {
+    struct stock_broadcaster *c = state;
+    (void)m;
     links_done(&c->links);
-    free(c);
 }
+
+const struct workload stock_broadcaster_workload = {
+    .name = "stock-broadcaster",
+    .percent = 100,
+    .state_bytes = sizeof(struct stock_broadcaster),
+    .start = start,
+    .step = step,
+    .stop = stop,
+    .features = NAMES("broadcast"),
+    .never_meet = NAMES("broadcast,failover"),
+};

@@ -1,0 +1,27 @@
+add_executable(skylark_sim catalog.c commands.c course.c coverage.c fault_schedule.c faults.c
+  history.c library.c main.c model.c seed_runner.c)
+set_target_properties(skylark_sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
+target_link_libraries(skylark_sim PRIVATE group_proxy client admin)
+target_link_options(skylark_sim PRIVATE -Wl,--wrap=process_id)
+add_test(NAME skylark_sim COMMAND skylark_sim smoke)
+add_test(NAME skylark_sim_without_faults COMMAND skylark_sim resizing 8)
+
+# sim_workload(FILE... [USES library...] [WRAPS function...])
+function(sim_workload)
+  cmake_parse_arguments(ARG "" "" "USES;WRAPS" ${ARGN})
+  list(TRANSFORM ARG_WRAPS PREPEND -Wl,--wrap=)
+  target_sources(skylark_sim PRIVATE ${ARG_UNPARSED_ARGUMENTS})
+  target_link_libraries(skylark_sim PRIVATE ${ARG_USES})
+  target_link_options(skylark_sim PRIVATE ${ARG_WRAPS})
+endfunction()
+
+# Servers
+sim_workload(cluster.c)
+
+# Clients
+sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c)
+sim_workload(devices.c USES mqtt_devices)
+
+# Operators
+sim_workload(resizing.c WRAPS cut_backlog_ask layout_check_send backlog_measure
+  handle_move_messages handle_mqtt_copy handle_mqtt_hand_over handle_broadcast_consumers)
