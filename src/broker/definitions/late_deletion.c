@@ -7,7 +7,11 @@
 
 #include <stdio.h>
 
-enum { CLOCK_MARGIN_MS = 5000, STAMPS_PER_MS = 1000 };
+enum {
+    CLOCK_MARGIN_MS = 5000,
+    STAMPS_PER_MS = 1000,
+    WATCH_LAG_MAX_MS = 10000, /* A watch's probes end a connection that is slower. */
+};
 
 /* --- the topic's last message --- */
 
@@ -16,13 +20,16 @@ static void on_fetched(struct store_fetch *fetch)
     definitions_wake(LIST_OWNER(fetch, struct broker_definitions, late.fetch));
 }
 
-/* Returns false while the disk is read. The time is -1 if there is no message. */
+/* Returns false while the disk is read. The wall time is -1 if there is no message. */
 static bool find_last_message(struct broker_definitions *d, const struct topic_config *topic,
                               int64_t *out_ms)
 {
     struct store *store = d->broker->store;
     *out_ms = replicated_last_append_ms(d->broker, topic->name);
-    if (*out_ms >= 0) return true;
+    if (*out_ms >= 0) {
+        *out_ms += tasks_wall_ms(d->broker->tasks) - definitions_now(d);
+        return true;
+    }
     if (d->late.fetch.job) return false;
     store_forget_cold(store);
     for (int32_t id = 0; id < topic->read_queues || id < topic->write_queues; id++) {
@@ -97,6 +104,22 @@ static enum deletion_verdict confirm_tombstone(struct broker_definitions *d,
     return DELETION_CHECKING;
 }
 
+/* --- the decision --- */
+
+/* Returns whether the record may have been in etcd, unseen, at this monotonic time. */
+static bool may_have_missed(const struct deletion_check *check, int64_t time_ms)
+{
+    return time_ms >= 0 && time_ms >= check->current_ms - WATCH_LAG_MAX_MS;
+}
+
+/* Stamps come from another broker's clock. They are the only evidence if an earlier leader took the
+ * message, or if a restored etcd has hidden the record. */
+static bool is_after_stamps(const struct definition *record, int64_t wall_ms)
+{
+    return wall_ms > record->deleted / STAMPS_PER_MS &&
+           wall_ms >= record->id / STAMPS_PER_MS - CLOCK_MARGIN_MS;
+}
+
 static enum deletion_verdict decide(struct broker_definitions *d, const struct definition *record,
                                     struct deletion_check *check)
 {
@@ -104,9 +127,11 @@ static enum deletion_verdict decide(struct broker_definitions *d, const struct d
     int64_t last_ms;
     if (!topic || !replicated_is_on(d->broker)) return DELETION_PROCEEDS;
     if (!find_last_message(d, &topic->config, &last_ms)) return DELETION_CHECKING;
-    if (last_ms <= record->deleted / STAMPS_PER_MS) return DELETION_PROCEEDS;
+    if (last_ms < 0) return DELETION_PROCEEDS;
+    bool may_be_new = may_have_missed(check, replicated_last_append_ms(d->broker, record->name)) ||
+                      is_after_stamps(record, last_ms);
+    if (!may_be_new) return DELETION_PROCEEDS;
     if (!definition_is_live(record)) return confirm_tombstone(d, record, check);
-    if (last_ms < record->id / STAMPS_PER_MS - CLOCK_MARGIN_MS) return DELETION_PROCEEDS;
     log_warn(
         "definitions.messages_kept topic=\"%.*s\" created_ms=%lld text=\"the topic was deleted "
         "and created again while this group took messages for it, so its older messages and "

@@ -52,6 +52,7 @@ void pending_add(struct broker_definitions *d, struct slice key, const struct de
     if (!p) {
         p = must_zero(sizeof *p);
         if (definition_is_live(old)) p->applied = definition_ref((struct definition *)old);
+        p->deletion.current_ms = definitions_now(d) - definitions_status(d->engine).age_ms;
         map_put(map, key, p);
         saved_copy_note(d, entry_of(key, p));
     }

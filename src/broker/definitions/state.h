@@ -159,6 +159,7 @@ enum deletion_verdict {
 struct deletion_check {
     enum deletion_verdict verdict;
     int64_t awaited_number; /* of the first request to etcd since the topic was paused, or 0 */
+    int64_t current_ms;     /* when the copy was last current without the record; 0 if unknown */
 };
 
 /* Decides about a local topic that `record`, a tombstone or a successor, has deleted. The topic

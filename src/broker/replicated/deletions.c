@@ -37,7 +37,7 @@ static void note_append(struct state_log *log, struct slice topic)
         last_ms = must_alloc(sizeof *last_ms);
         map_put(&log->last_appends, topic, last_ms);
     }
-    *last_ms = tasks_wall_ms(log->broker->tasks);
+    *last_ms = tasks_mono_ms(log->broker->tasks);
 }
 
 int64_t replicated_last_append_ms(const struct broker *b, struct slice topic)

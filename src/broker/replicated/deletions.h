@@ -5,8 +5,8 @@
 
 #include "broker/replicated/replicated.h"
 
-/* Returns when this leader last admitted a message to the topic, as a wall time; or -1. The queues
- * show a message only when the replicas have confirmed it. */
+/* Returns when this leader last admitted a message to the topic, as a monotonic time; or -1. The
+ * queues show a message only when the replicas have confirmed it. */
 int64_t replicated_last_append_ms(const struct broker *b, struct slice topic);
 
 /* While a topic is paused, replicated_check_append() refuses its messages. */

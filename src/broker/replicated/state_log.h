@@ -38,7 +38,7 @@ struct state_log {
     struct state_files *files;
     bool is_founding; /* the state comes from the local files, not from the log */
     bool is_running;
-    struct map last_appends; /* topic -> int64_t, the wall time in ms */
+    struct map last_appends; /* topic -> int64_t, the monotonic time in ms */
     struct map paused;       /* names of the topics that admit no message */
 
     /* The sources of the next batch, besides the broker's tables. */

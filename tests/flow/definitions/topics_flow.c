@@ -186,7 +186,41 @@ TEST(shared_topics, a_group_that_was_cut_off_keeps_what_it_took_for_a_recreated_
     }
 }
 
-TEST(shared_topics, messages_that_were_taken_only_for_the_deleted_topic_go_with_it)
+TEST(shared_topics, a_wrong_clock_loses_no_message_of_a_recreated_topic)
+{
+    enum { SKEW_MS = 20000 };
+    for (int i = 0; i < 4; i++) {
+        int group = i % 2 ? A : B;
+        struct managed *m = managed_new(2, 1, NULL);
+        kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+        sim_process_set_clock(managed_flow(m, group)->process, group == A ? SKEW_MS : -SKEW_MS);
+        kinds_cut_off(m, B);
+        delete_everywhere(m);
+        kinds_put_topic(m, A, "T", 2, FOR_CLUSTER);
+        kinds_send(m, B, "T", 0, "new");
+        if (i >= 2) sim_run_for(m->sim, 2 * SKEW_MS);
+        kinds_heal(m);
+        EXPECT_EQ(kinds_queues(m, B, "T"), 2);
+        EXPECT_EQ(count_messages(m, B, 0), 1);
+        managed_free(m);
+    }
+}
+
+TEST(shared_topics, messages_from_long_before_a_partition_go_with_the_deleted_topic)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    kinds_send(m, B, "T", 0, "old");
+    sim_run_for(m->sim, 14000);
+    kinds_cut_off(m, B);
+    delete_everywhere(m);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    kinds_heal(m);
+    EXPECT_EQ(count_messages(m, B, 0), 0);
+    managed_free(m);
+}
+
+TEST(shared_topics, late_messages_go_if_the_group_catches_up_before_the_new_creation)
 {
     for (int heals_first = 0; heals_first < 2; heals_first++) {
         struct managed *m = delete_behind_a_partition();
@@ -196,7 +230,7 @@ TEST(shared_topics, messages_that_were_taken_only_for_the_deleted_topic_go_with_
         EXPECT_EQ(kinds_queues(m, B, "T"), heals_first ? -1 : 1);
         kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
         kinds_heal(m);
-        EXPECT_EQ(count_messages(m, B, 0), 0);
+        EXPECT_EQ(count_messages(m, B, 0), heals_first ? 0 : 2);
         managed_free(m);
     }
 }

@@ -42,6 +42,10 @@ void client_change(struct model *m, int thing, int group, enum action action)
     struct request_text text = things[thing].kind->changes[action];
     if (!text.code || !find_leader(m, group)) return;
     struct change *c = history_add_change(&m->history, thing, group, action);
+    for (int i = 0; i < GROUPS; i++) {
+        c->epochs[i] = find_leader(m, i) ? m->epochs[i] : 0;
+        c->known[i] = m->history.known[thing][i];
+    }
     log_info("sim.change request=%d group=%d name=%s number=%d", text.code, group,
              things[thing].name, c->number);
     request_send(m, text, (struct request){group, thing, c->number, on_changed, c});
@@ -87,6 +91,7 @@ void client_send(struct model *m, int thing, int group)
                              : "a=producers&b=@&c=TBW102&d=1&e=0&f=0&g=1&h=0&i=UNIQ_KEY\1#";
     int id = m->history.send_count;
     struct request r = {group, thing, id, on_sent, history_add_send(&m->history, thing, group)};
+    m->history.sends[id].epoch = m->epochs[group];
     request_send(m, (struct request_text){REQUEST_SEND_MESSAGE_V2, fields, "#"}, r);
 }
 

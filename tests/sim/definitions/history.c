@@ -38,7 +38,7 @@ void history_note_restore(struct history *h, int snapshot)
     {
         if (c->is_refused || c->ended <= snapshot || things[c->thing].kind->survives_forks)
             continue;
-        h->may_fork[c->thing] = h->has_forked[c->thing] = true;
+        h->may_fork[c->thing] = c->was_removed = true;
         c->is_blind |= c->ended == NEVER;
     }
 }
@@ -106,10 +106,11 @@ struct send *history_add_send(struct history *h, int thing, int group)
  */
 static int find_creation(struct history *h, const struct send *s)
 {
-    if (h->has_wrong_clock || h->has_forked[s->thing]) return s->known;
+    if (h->has_wrong_clock && s->epoch != h->settled_epochs[s->group]) return s->known;
     int created = s->known;
     EACH_CHANGE(h, c)
     {
+        if (c->is_blind || c->was_removed) continue;
         if (c->thing == s->thing && c->action == CREATE && c->ended < s->sent && c->sent > created)
             created = c->sent;
     }
@@ -130,12 +131,25 @@ static int find_first_deletion(struct history *h, int thing, int last)
     return first;
 }
 
+/* Returns whether the leader that took the message still led, unaware of the deletion, when the
+ * topic was created again. Without a common clock it cannot tell which came first. */
+static bool overlaps_creation(struct history *h, const struct send *s, int deleted)
+{
+    EACH_CHANGE(h, c)
+    {
+        if (c->thing == s->thing && c->action == CREATE && !c->is_refused && c->ended > deleted &&
+            c->epochs[s->group] == s->epoch && c->known[s->group] < deleted)
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the group may have taken a message after the deletion, without knowing of it. */
-static bool may_keep_queues(const struct history *h, const struct send *old, int deleted)
+static bool may_keep_queues(struct history *h, const struct send *old, int deleted)
 {
     for (const struct send *s = h->sends; s < h->sends + h->send_count; s++) {
         if (s->thing == old->thing && s->group == old->group && s->known < deleted &&
-            s->answered > deleted)
+            (s->answered > deleted || overlaps_creation(h, s, deleted)))
             return true;
     }
     return h->has_wrong_clock;

@@ -19,6 +19,9 @@ struct change {
     int acknowledged; /* or 0 */
     bool is_refused;
     bool is_blind; /* It may have been made on a restored etcd that lacked an earlier change. */
+    bool was_removed;       /* from etcd, by a restore */
+    int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
+    int known[GROUPS];      /* as in struct send */
 };
 
 struct send {
@@ -28,6 +31,7 @@ struct send {
     bool is_found;
     int sent;
     int answered; /* also with an error; or NEVER */
+    int32_t epoch;
 };
 
 struct history {
@@ -38,7 +42,7 @@ struct history {
     int change_count, send_count;
     int known[THINGS][GROUPS];
     bool may_fork[THINGS];   /* etcd may lack one of its changes. */
-    bool has_forked[THINGS]; /* That was so at some time. */
+    int32_t settled_epochs[GROUPS]; /* when all groups had caught up after the faults */
     bool has_wrong_clock;
     bool is_settled; /* Every group must have every change. */
     int changes_acknowledged, messages_required;

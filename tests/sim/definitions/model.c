@@ -162,6 +162,7 @@ static void verify(struct model *m)
 {
     faults_heal(m);
     if (!settle(m)) return;
+    memcpy(m->history.settled_epochs, m->epochs, sizeof m->epochs);
     compare_things(m);
     for (int group = 0; group < GROUPS; group++) {
         struct host *leader = find_leader(m, group);
