@@ -5,7 +5,7 @@ import os
 import subprocess
 import time
 
-from kit import skylark
+from kit import exits, skylark
 
 
 def credentials(user):
@@ -29,7 +29,7 @@ class Admin:
         """Returns the completed process, whatever its status."""
         names = ["-n", self.namesrv] if self.namesrv else []
         timeout = [] if "--timeout" in words else self.timeout
-        return subprocess.run(
+        done = subprocess.run(
             [str(word) for word in (self.binary, "admin", *words, *names, *self.options, *timeout)],
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -37,6 +37,8 @@ class Admin:
             timeout=self.limit_s,
             env=os.environ | self.env,
         )
+        exits.record_report(f"admin {words}", os.fsdecode(done.stderr))
+        return done
 
     def text(self, *words):
         """Returns the output of a command that must succeed."""

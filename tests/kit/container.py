@@ -53,6 +53,9 @@ class Image:
 class Unshare(skylark.Process):
     """The parent of a container's process 1, which outlives it once it has changed its user."""
 
+    def is_server(self):
+        return True
+
     def signal_container(self, number):
         for pid in isolation.shell(f"pgrep -P {self.child.pid} || true").split():
             os.kill(int(pid), number)

@@ -10,7 +10,10 @@ import subprocess
 import tempfile
 import time
 
+from kit import exits
+
 HOST = "127.0.0.1"
+PATIENCE_S = int(os.environ.get("PATIENCE_S", "240"))   # the limit of a wait for something that must happen, even in a cold JVM on a busy machine
 
 
 def is_free(port):
@@ -52,7 +55,7 @@ def free_ports(count, together=1):
     return found
 
 
-def wait_for(what, condition, seconds=30, every=0.01):
+def wait_for(what, condition, seconds=PATIENCE_S, every=0.01):
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end:
@@ -81,14 +84,19 @@ class Process:
     def __init__(self, command, ports, log, env=None):
         self.command, self.ports, self.log, self.env, self.child = [str(c) for c in command], ports, log, env, None
 
+    def is_server(self):
+        """Whether kit.exits checks how it ends."""
+        return exits.is_server(self.command)
+
     def start_unwatched(self):
         """Without waiting until it serves."""
-        with open(self.log, "ab") as log:
-            self.child = subprocess.Popen(self.command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env={**os.environ, **(self.env or {})})
+        self.child = exits.Child(self.command, self.log, {**os.environ, **(self.env or {})})
+        if self.is_server():
+            exits.servers.append(self.child)
         if self not in started:
             started.append(self)
 
-    def start(self, seconds=30):
+    def start(self, seconds=PATIENCE_S):
         self.start_unwatched()
         try:
             for port in self.ports:
@@ -104,7 +112,7 @@ class Process:
         if self.child and self.child.poll() is None:
             self.child.send_signal(signal.SIGKILL)
         if self.child:
-            self.child.wait()
+            self.child.reap()
 
     def stop(self, seconds=30):
         """Ends it as an operator would; True when it ended well."""
@@ -112,7 +120,7 @@ class Process:
             return False
         self.child.send_signal(signal.SIGTERM)
         try:
-            return self.child.wait(seconds) == 0
+            return self.child.reap(seconds) == 0
         except subprocess.TimeoutExpired:
             self.kill()
             return False
@@ -135,10 +143,12 @@ class Folder:
         return self.path
 
     def __exit__(self, kind, *rest):
-        if kind is None:
+        failures = exits.take_failures()
+        if kind is None and not failures:
             shutil.rmtree(self.path, ignore_errors=True)
         else:
             print(f"left for a look: {self.path}")
+        assert not failures, failures
 
 
 def remove_plans(text):

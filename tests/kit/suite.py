@@ -11,7 +11,7 @@
 
 Usage of a suite: SUITE BINARY [--quick] [PART_OF_A_NAME...]. Each case gets the path of the server
 and an empty temporary directory, which is kept if the case fails. Processes that a case started
-through kit.skylark are ended after it.
+through kit.skylark are ended after it. It fails if a server ended unexpectedly (see kit.exits).
 """
 
 import pathlib
@@ -20,7 +20,7 @@ import sys
 import tempfile
 import traceback
 
-from kit import skylark
+from kit import exits, skylark
 
 IS_QUICK = "--quick" in sys.argv
 cases, quick_names = [], set()
@@ -50,16 +50,19 @@ def is_selected(name):
 def run_case(function, binary):
     name = f"{pathlib.Path(sys.argv[0]).name}.{function.__name__}"
     directory = pathlib.Path(tempfile.mkdtemp(prefix="skylark-test-"))
+    result, failure = f"ok   {name}", ""
     try:
         function(binary, directory)
-        print(f"ok   {name}", flush=True)
     except Skip as reason:
-        print(f"skip {name}: {reason}", flush=True)
+        result = f"skip {name}: {reason}"
     except Exception:
-        print(f"FAIL {name} (files are in {directory})\n{traceback.format_exc()}", flush=True)
-        return False
+        failure = traceback.format_exc()
     finally:
         skylark.end_all()
+    if failure := exits.take_failures() + failure:
+        print(f"FAIL {name} (files are in {directory})\n{failure}", flush=True)
+        return False
+    print(result, flush=True)
     shutil.rmtree(directory, ignore_errors=True)
     return True
 

@@ -153,7 +153,7 @@ class Site(Client):
         process.start_unwatched()
         output = process.log.read_text
         wait_for("the start", lambda: process.child.poll() or "startup successfully" in output())
-        return process.child.poll() and output()
+        return process.child.poll() and process.child.wait() and output()
 
 
 def count_records(reply):

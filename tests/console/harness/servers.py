@@ -3,11 +3,12 @@
     servers.py BINARY DIRECTORY open|secure|failover|managed [SETTING...]
 
 Prints their addresses as one line of JSON. The exit status is 1 if `skylark server` or
-`skylark console` did not stop cleanly.
+`skylark console` did not stop cleanly, or if any server ended unexpectedly.
 """
 
 import json
 import pathlib
+import signal
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
@@ -41,11 +42,16 @@ def start_console(binary, directory, port, namesrv):
     return skylark.Process(command, [port], directory / "console.log").start()
 
 
+def pid_to_kill(replica):
+    replica.process.child.expected.add(-signal.SIGKILL)
+    return replica.process.child.pid
+
+
 def start_two_groups(binary, directory, port, settings):
     cluster = ManagedCluster(binary, directory, "autoCreateTopicEnable=true", *settings)
     cluster.start("a", "b")
     process = start_console(binary, directory, port, cluster.namesrv)
-    pids = {name: cluster.leader(name).process.child.pid for name in "ab"}
+    pids = {name: pid_to_kill(cluster.leader(name)) for name in "ab"}
     broker = cluster.leader("a").address
     return process, {"namesrv": cluster.namesrv, "broker": broker, "leaderPids": pids}
 
@@ -54,7 +60,7 @@ def start_failover_group(binary, directory, port, settings):
     group = replica_group.Group(binary, directory, settings)
     leader = group.start()
     process = start_console(binary, directory, port, group.namesrv)
-    pids = {replica.address: replica.process.child.pid for replica in group.replicas}
+    pids = {replica.address: pid_to_kill(replica) for replica in group.replicas}
     return process, {"namesrv": group.namesrv, "broker": leader.address, "replicaPids": pids}
 
 
