@@ -5,7 +5,7 @@
 #                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball; needs root
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make dist   the Debian packages, the tarball and the chart in build/dist, with checksums
-#                make night  the random ones for hours: power cuts, kills, simulated clusters, broken input, clients of all kinds
+#                make night  the random tests for hours, with new seeds; the deep analyzer; the largest limits
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
 .PHONY: generate run cluster test test-full test-platforms lint night release configure-release install deb dist api
@@ -47,14 +47,8 @@ generate:
 	tools/generate $(BUILD)/src/app/skylark
 
 night:
-	tools/install build test
-	PATIENCE=0 CUTS=200000 SEEDS=50000 FAILOVER_SEEDS=50000 DEFINITION_SEEDS=20000 RESIZING_SEEDS=10000 STORAGE_SEEDS=20000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run --full crash sim fuzz interop
-	PATIENCE=0 THOROUGH=1 FAILOVERS=200 tests/run --full java
-	PATIENCE=0 HEAVY=1 tests/run --full limits
-	SOAK_MINUTES=60 tests/ledger/run build/plain/src/app/skylark stay_level
-	tests/system/consuming/light_queues build/plain/src/app/skylark
-	THOROUGH=1 tests/client/soak build/plain build/sanitized build/threads eachAllocationFailsOnceOverGrpc
-	GRPC_SEEDS=20000 build/plain/tests/client/client_flow_test 'grpc.*'
+	tools/install build test lint
+	tests/run --night
 
 release: configure-release
 	cmake --build build/release

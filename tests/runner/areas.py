@@ -1,15 +1,11 @@
-"""Finds the tests of an area, for `tests/run AREA`."""
+"""Assigns the C tests to areas, for `tests/run AREA`."""
 
 import collections
 import json
-import math
-import os
 import pathlib
 import re
-import subprocess
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-CASES_PER_COMMAND = 100
+from runner.job import ROOT
 
 # An area has tests/flow/AREA, tests/system/AREA, and the C tests below these directories. The
 # innermost directory decides, so a new module's tests are in `base` until it is listed.
@@ -38,13 +34,6 @@ OWNERS = {
 }
 
 
-def system_suites(area, quick):
-    """`area` may be "*". With `quick`, suites without a quick case are left out."""
-    files = sorted(ROOT.glob(f"tests/system/{area}/*"))
-    suites = [path for path in files if path.is_file() and os.access(path, os.X_OK)]
-    return [path for path in suites if not quick or "@suite.quick" in path.read_text()]
-
-
 def c_programs(build, area):
     """Returns {target: {case: its area}} for the test programs that have a case of `area`."""
     programs = collections.defaultdict(dict)
@@ -55,22 +44,3 @@ def c_programs(build, area):
             for name in re.findall(r"\nTEST\(\s*(\w+),\s+(\w+)", source.read_text()):
                 programs[target][".".join(name)] = owner
     return {target: cases for target, cases in programs.items() if area in cases.values()}
-
-
-def c_commands(build, area, programs, left_out):
-    """Yields built programs, each with the variables that make it run some of the area's cases.
-
-    Programs that ctest starts through a script, and its repeated runs, are left to the part `unit`.
-    """
-    listing = subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=build)
-    for test in json.loads(listing)["tests"]:
-        cases = programs.get(test["name"])
-        if not cases or pathlib.Path(test["command"][0]).name != test["name"]:
-            continue
-        properties = {row["name"]: row["value"] for row in test["properties"]}
-        variables = dict(pair.split("=", 1) for pair in properties.get("ENVIRONMENT", []))
-        wanted = [name for name, owner in cases.items() if owner == area and name not in left_out]
-        count = math.ceil(len(wanted) / CASES_PER_COMMAND)
-        for first in range(count):
-            others = cases.keys() - wanted[first::count]
-            yield test["command"], variables | {"TEST_LEAVE_OUT": " ".join(others)}

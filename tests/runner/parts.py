@@ -1,0 +1,183 @@
+"""The jobs of each part. plan.pick() and plan.amount() take the quick, full and nightly values."""
+
+import re
+
+from runner.c_tests import flow, unit
+from runner.client_parts import interop, java, sdks, security
+from runner.fetches import CLIENTS, GO, JARS, PROMTOOL, RELEASES
+from runner.job import CORES, ROOT, Job, Kind
+from runner.plan import batch
+from runner.system_tests import system
+
+# Each model's share of SEEDS, for each kind of run that it has.
+MODELS = {
+    "tests/client/client_sim": 0.2,
+    "tests/flow/class_model": 1,
+    "tests/flow/dedup_model": 0.1,
+    "tests/flow/pop_model": 0.2,
+    "tests/flow/retry_model": 0.5,
+    "tests/flow/transaction_model": 0.25,
+    "tests/flow/waiting_model": 0.2,
+    "tests/sim/mqtt/mqtt_model": 1,
+}
+# The programs for tests/sim/run_seeds, and their seeds.
+SIMULATIONS = {
+    "tests/sim/failover_sim": ("FAILOVER_SEEDS", 20, 300, 50000),
+    "tests/sim/definitions/definitions_sim": ("DEFINITION_SEEDS", 10, 200, 20000),
+    "tests/sim/resizing/resizing_sim": ("RESIZING_SEEDS", 4, 200, 10000),
+    "tests/sim/storage/storage_sim": ("STORAGE_SEEDS", 8, 200, 20000),
+}
+
+
+def lint(plan):
+    env = {"ANALYZER_NODES": plan.amount("ANALYZER_NODES", 10000, 10000, 225000)}
+    yield batch("lint/sources", "tools/lint", cores=CORES, seconds=800, env=env, needs=GO)
+    inputs = ["tests/lint/run", "tools/lint*", "tools/lint-web/*", "tools/ruff.toml", ".clang-*"]
+    command = "tests/lint/run", "tools/lint"
+    yield batch("lint/can-fail", *command, seconds=35, env=env, inputs=plan.pick(inputs, []))
+
+
+def modules(plan):
+    yield batch("modules/includes", "tools/check-rooms", "--no-compile", output="status")
+    headers = ["tools/check-rooms", "src/**/*.h", "src/**/*.def", "include/**/*", "tests/kit/*.h"]
+    options = {"seconds": 50, "output": "status", "inputs": plan.pick(headers, [])}
+    yield batch("modules/headers", "tools/check-rooms", **options)
+    yield batch("modules/can-fail", "tests/lint/modules", "tools/check-rooms", seconds=2)
+
+
+def runner(plan):
+    yield Job("runner/selftest", ["tests/runner/selftest", "tests/run"], seconds=5)
+
+
+def cli(plan):
+    options = {"cores": 0.3, "seconds": 180, "needs": PROMTOOL, "offline": True}
+    yield plan.suite("cli/run", "cli/run", env={"QUICK": 1}, **options)
+
+
+def queues(plan):
+    """The start after the kill has 30 seconds, which is too little beside other jobs."""
+    options = {"kind": Kind.ALONE, "seconds": 90, "env": {"QUICK": ""}, "offline": True}
+    yield plan.suite("queues/restart", "cli/run", "holds_a_hundred_thousand_queues", **options)
+
+
+def limits(plan):
+    options = {"cores": 0.7, "seconds": plan.pick(10, 600), "env": plan.at_night("HEAVY")}
+    yield plan.suite("limits/run", "limits/run", *plan.quick, needs=JARS, offline=True, **options)
+
+
+def mqtt(plan):
+    yield plan.suite("mqtt/conformance", "mqtt/conformance", offline=True)
+    yield plan.suite("mqtt/clients", "mqtt/clients", cores=0.3, seconds=35, locks=["paho"])
+    options = {"cores": 0.25, "seconds": plan.pick(30, 70), "offline": True}
+    yield plan.suite("mqtt/bad_input", "mqtt/bad_input", *plan.quick, **options)
+
+
+def console(plan):
+    """Beside other suites, the Java broker of `api` can miss the console's timeout of 2 s."""
+    for script, cores, full_s in ("run", 0.8, 1200), ("api_schema", 0.6, 400), ("api", 1.5, 250):
+        options = {"cores": plan.pick(0.5, cores), "seconds": plan.pick(45, full_s)}
+        name = f"console/{script}"
+        yield plan.suite(name, name, *plan.quick, needs=JARS + GO, **options)
+
+
+def model(plan, part, program, seeds, *arguments):
+    target = program.rpartition("/")[2]
+    options = {"seconds": seeds / 3, "targets": [f"plain:{target}"], "output": "cmocka"}
+    env = {"SEEDS": seeds} | plan.seeds
+    return batch(f"{part}/{target}", plan.plain / program, *arguments, env=env, **options)
+
+
+def simulation(plan, script, program, seeds):
+    target = program.rpartition("/")[2]
+    options = {"cores": CORES if seeds > 1000 else 1, "seconds": seeds / 2, "env": plan.seeds}
+    command = script, plan.plain / program, seeds
+    return batch(f"sim/{target}", *command, targets=[f"plain:{target}"], **options)
+
+
+def sim(plan):
+    seeds = plan.amount("SEEDS", 20, 200, 50000)
+    for program, share in MODELS.items():
+        yield model(plan, "sim", program, max(1, int(seeds * share)))
+    yield simulation(plan, "tests/sim/run", "tests/sim/cluster_sim", seeds)
+    for program, amounts in SIMULATIONS.items():
+        yield simulation(plan, "tests/sim/run_seeds", program, plan.amount(*amounts))
+
+
+def crash(plan):
+    cuts = plan.amount("CUTS", 40, 400, 200000)
+    yield model(plan, "crash", "src/store/store_test", cuts, "model.*")
+    kills = plan.amount("CRASHES", 20, 200, 2000)
+    for half, count in enumerate([kills - kills // 2, kills // 2], 1):
+        options = {"cores": 0.6, "seconds": 1.5 * count, "offline": True}
+        yield plan.suite(f"crash/kills.{half}", "crash/run", count, **options)
+
+
+def library_soak(plan, name, *cases, **options):
+    command = ["tests/client/soak", plan.plain, plan.sanitized, plan.threads, *cases]
+    targets = ["plain:skylark", "plain:client_library", "plain:client_cycles"]
+    targets += ["plain:client_scarce", "sanitized:client_scarce", "threads:client_library"]
+    return Job(name, command, cores=plan.pick(1, 1.5), targets=targets, **options)
+
+
+def library(plan):
+    cases = plan.pick(["eachAllocationFailsOnce", "threadSanitizerFindsNothing"], [])
+    yield library_soak(plan, "library/soak", *cases, seconds=plan.pick(10, 120))
+
+
+def fuzz(plan):
+    """libFuzzer measures wall time, so it would try fewer inputs as a batch job."""
+    each_s = plan.amount("FUZZ_SECONDS", 1, 6, 600)
+    yield Job(
+        "fuzz/targets",
+        ["tests/fuzz/run", each_s],
+        cores=plan.pick(1, 1, CORES),
+        seconds=90 * each_s,
+        needs=plan.pick([], ["build/fuzz"]),
+        targets=plan.pick(["sanitized:fuzz_targets"], []),
+        env=plan.pick({"FUZZ_BUILT": plan.sanitized}, {}) | plan.seeds,
+    )
+
+
+def ledger(plan):
+    """A case with load keeps two cores busy, so the full run takes the cases one at a time."""
+    options = {"cores": 1.5, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 2)}}
+    options |= {"seconds": plan.pick(140, 200), "needs": CLIENTS + plan.pick((), RELEASES)}
+    if not plan.is_full:
+        yield plan.suite("ledger/run", "ledger/run", "--quick", **options)
+        return
+    source = (ROOT / "tests/ledger/run").read_text()
+    for case in re.findall(r"^@suite\.case\n(?:@.*\n)*def (\w+)", source, re.M):
+        yield plan.suite(f"ledger/{case}", "ledger/run", case, kind=Kind.ALONE, **options)
+
+
+def readme(plan):
+    yield batch("readme/doc-paths", "tools/check-doc-paths", seconds=2)
+    yield batch("readme/invariants", "tools/check-invariants", seconds=1)
+    options = {"cores": 0.7, "seconds": plan.pick(40, 250), "targets": plan.programs}
+    yield Job("readme/package", ["tests/package/run", plan.plain], **options)
+    yield plan.suite("readme/library", "package/library", *plan.quick, **options)
+    options |= {"needs": CLIENTS, "locks": ["maven"], "cores": plan.pick(0.4, 0.7)}
+    yield plan.suite("readme/snippets", "interop/readme", *plan.quick, **options)
+    yield plan.suite("readme/manual", "manual/run", *plan.quick, **options)
+
+
+def soak(plan):
+    minutes = plan.amount("SOAK_MINUTES", 60, 60)
+    options = {"kind": Kind.ALONE, "seconds": 60 * minutes, "needs": CLIENTS}
+    env = {"SOAK_MINUTES": minutes}
+    yield plan.suite("soak/ledger", "ledger/run", "stay_level", env=env, **options)
+    yield plan.suite("soak/light_queues", "system/consuming/light_queues", **options)
+    yield library_soak(plan, "soak/library", "eachAllocationFailsOnceOverGrpc", env={"THOROUGH": 1})
+    command = plan.plain / "tests/client/client_flow_test", "grpc.*"
+    options = {"seconds": 1000, "targets": ["plain:client_flow_test"], "output": "cmocka"}
+    yield batch("soak/grpc", *command, env={"GRPC_SEEDS": 20000}, **options)
+
+
+# The parts of a run that names none.
+QUICK = [lint, modules, runner, unit, cli, readme, security, system, console, mqtt, limits]
+QUICK += [sim, crash, library, fuzz, interop, sdks, java, ledger]
+FULL = [*QUICK, queues]
+NIGHT = [lint, crash, sim, fuzz, interop, java, limits, soak]
+
+PARTS = {part.__name__: part for part in [*FULL, *NIGHT, flow]}
+ALIASES = {"swap": "system", "rooms": "modules"}
