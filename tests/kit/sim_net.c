@@ -116,6 +116,7 @@ static int64_t next_arrival(struct sim_dir *d)
     struct sim *s = d->conn->sim;
     int64_t at = s->now_us + d->delay_us + sim_draw(s, 0, d->delay_us / 4);
     if (sim_chance(s, s->options.spike_permille)) at += sim_draw(s, 0, s->options.spike_max_us);
+    at += sim_link_delay_us(s, &d->conn->addr[0], &d->conn->addr[1]);
     if (at < d->last_us) at = d->last_us;
     d->last_us = at;
     return at - s->now_us;

@@ -1,4 +1,5 @@
 #include "kit/sim_world.h"
+#include "kit/sim_slow_link.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -279,6 +280,24 @@ void sim_isolate(struct sim *s, const char *ip, int64_t ms)
     add_partition(s, ip, ip, ms)->kind = PARTITION_A_FROM_ALL;
 }
 
+void sim_slow_link(struct sim *s, const char *ip, int64_t delay_ms, int64_t ms)
+{
+    struct sim_partition_row *row = add_partition(s, ip, ip, ms);
+    row->kind = PARTITION_A_SLOW;
+    row->delay_us = delay_ms * 1000;
+}
+
+int64_t sim_link_delay_us(struct sim *s, const struct addr *a, const struct addr *b)
+{
+    int64_t delay_us = 0;
+    LIST_EACH(&s->partitions, n) {
+        struct sim_partition_row *row = LIST_OWNER(n, struct sim_partition_row, node);
+        if (row->until_us > s->now_us && sim_same_ip(&row->a, a) != sim_same_ip(&row->a, b))
+            delay_us += row->delay_us;
+    }
+    return delay_us;
+}
+
 void sim_heal(struct sim *s)
 {
     LIST_EACH(&s->partitions, n) free(LIST_OWNER(n, struct sim_partition_row, node));
@@ -294,6 +313,7 @@ void sim_flip_next_write(struct sim *s, uint16_t port)
 static bool blocks(const struct sim_partition_row *row, const struct addr *from,
                    const struct addr *to)
 {
+    if (row->kind == PARTITION_A_SLOW) return false;
     if (row->kind == PARTITION_A_FROM_ALL)
         return sim_same_ip(&row->a, from) != sim_same_ip(&row->a, to);
     if (sim_same_ip(&row->a, from) && sim_same_ip(&row->b, to)) return true;

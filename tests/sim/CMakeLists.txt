@@ -11,7 +11,7 @@ endforeach()
 add_test(NAME cluster_sim_repeat COMMAND cluster_sim repeat 1)
 set_tests_properties(cluster_sim_sync cluster_sim_async cluster_sim_repeat PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
 
-# A failover group: scenarios, and a seeded model. tests/sim/run_seeds runs the seeds.
+# A failover group: for its scenarios, and for skylark_sim.
 add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c group_client.c
   group_producer.c group_consumers.c group_faults.c failover_world.c seed_runner.c)
 target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
@@ -21,12 +21,6 @@ target_link_options(failover_world INTERFACE
 room_test(failover_flow_test SOURCES scenario.c hazards_flow.c failures_flow.c operations_flow.c
   repair_flow.c restore_flow.c settings_flow.c trouble_flow.c USES failover_world)
 
-add_executable(failover_sim failover_sim.c failover_model.c planted_bugs.c)
-target_link_libraries(failover_sim PRIVATE failover_world)
-target_link_options(failover_sim PRIVATE
-  -Wl,--wrap=sender_next,--wrap=etcd_swap,--wrap=group_record_decode)
-add_test(NAME failover_sim COMMAND failover_sim 1 4)
-
 add_library(group_proxy STATIC group_proxy.c)
 target_link_libraries(group_proxy PUBLIC failover_world proxy grpc)
 
@@ -35,12 +29,11 @@ room_test(failover_applications_test SOURCES applications.c applications_flow.c 
 
 add_subdirectory(model)
 add_subdirectory(definitions)
-add_subdirectory(mqtt)
 add_subdirectory(storage)
 
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)
-  foreach(program failover_sim definitions_sim skylark_sim storage_sim)
+  foreach(program definitions_sim skylark_sim storage_sim)
     target_link_libraries(${program} PRIVATE
       "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")
   endforeach()

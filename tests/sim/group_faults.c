@@ -15,13 +15,19 @@ static void thaw(void *host)
     host_freeze(host, false);
 }
 
+/* With ASYNC_FLUSH a power cut may lose what was confirmed. */
+static void crash(struct host *h, int64_t down_ms)
+{
+    (h->group->options.async_flush ? host_kill : host_cut_power)(h, down_ms);
+}
+
 void group_faults_hit_host(struct replica_group *g, struct host *h)
 {
     int64_t ms = draw_duration_ms(g);
     if (!h) return;
     switch (draw(g, 7)) {
     case 0: host_kill(h, ms); break;
-    case 1: host_cut_power(h, ms); break;
+    case 1: crash(h, ms); break;
     case 2: host_stop(h, ms); break;
     case 3:
         h->down_ms = ms;
@@ -51,7 +57,7 @@ void group_faults_hit_all_hosts(struct replica_group *g)
     log_info("sim.group_fault group=%d fault=%d ms=%d", g->index, fault, (int)ms);
     EACH_HOST(g, h)
     {
-        if (fault == 0) host_cut_power(h, ms);
+        if (fault == 0) crash(h, ms);
         if (fault == 1) sim_partition(g->sim, h->ip, GROUP_ETCD_IP, ms);
         if (fault == 2) sim_partition_one_way(g->sim, GROUP_ETCD_IP, h->ip, ms);
     }

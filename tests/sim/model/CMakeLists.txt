@@ -15,12 +15,20 @@ function(sim_workload)
   target_link_options(skylark_sim PRIVATE ${ARG_WRAPS})
 endfunction()
 
+# Presets with a course of their own
+sim_workload(failover.c failover_bugs.c WRAPS sender_next etcd_swap group_record_decode)
+sim_workload(../mqtt/engine_hooks.c ../mqtt/run.c ../mqtt/schedule.c ../mqtt/site.c
+  WRAPS mqtt_engine_new mqtt_engine_start mqtt_engine_begin_checkpoint mqtt_engine_confirm
+  mqtt_engine_replay_message mqtt_engine_route mqtt_engine_route_owned mqtt_engine_free
+  quota_try_mqtt)
+
 # Servers
 sim_workload(cluster.c)
 
 # Clients
 sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c)
-sim_workload(devices.c USES mqtt_devices)
+sim_workload(devices.c ../mqtt/device.c ../mqtt/device_flows.c ../mqtt/oracle.c
+  ../mqtt/oracle_records.c ../mqtt/wire.c USES mqtt_gateway)
 
 # Operators
 sim_workload(resizing.c WRAPS cut_backlog_ask layout_check_send backlog_measure

@@ -15,6 +15,8 @@ void cluster_switch_group(struct replica_group *g, bool on)
     {
         if (on)
             host_start(h);
+        else if (g->options.async_flush)
+            host_kill(h, STAY_DOWN);
         else
             host_cut_power(h, STAY_DOWN);
     }
@@ -36,6 +38,30 @@ struct replica_group *cluster_any_group(struct model *m)
     return chosen;
 }
 
+/* A seed has each of these with a chance of one in four. None may change what the clients get. */
+static const char *const unusual_settings[] = {
+    "queueJournalThreshold=1",
+    "flushConsumeQueueThoroughInterval=5000",
+    "flushConsumerOffsetInterval=300",
+    "flushDelayOffsetInterval=500",
+    "transactionOpBatchInterval=50",
+    "haTransferBatchSize=700",
+    "enableRetryTopicV2=true",
+    "popFromRetryProbability=90",
+    "maxTransferCountOnMessageInMemory=2",
+    "reviveQueueNum=2",
+};
+
+static void choose_settings(struct model *m)
+{
+    struct sim_options *network = sim_tune(m->sim);
+    for (size_t i = 0; i < sizeof unusual_settings / sizeof *unusual_settings; i++)
+        if (model_chooses(m, unusual_settings[i], 25)) model_set(m, "%s", unusual_settings[i]);
+    if (model_chooses(m, "small-windows", 25)) network->window_max_bytes = 8192;
+    if (model_chooses(m, "distant-machines", 25)) network->delay_max_us = 8000;
+    if (model_chooses(m, "slow-workers", 25)) network->work_max_us = 20000;
+}
+
 static void configure(struct model *m, void *state)
 {
     (void)state;
@@ -44,11 +70,13 @@ static void configure(struct model *m, void *state)
         int hosts = i == replicated ? 2 + model_draw(m, 2) : 1;
         m->group_options[i] = (struct replica_group_options){
             .hosts = hosts,
+            .async_flush = model_chooses(m, "async-flush", 20),
             .quiet = true,
             .settings = {hosts == 3 ? "minInSyncReplicas=2" : "minInSyncReplicas=1",
                          "compactionCqMappedFileSize=9200", "compactionMappedFileSize=65536"},
         };
     }
+    choose_settings(m);
 }
 
 static void create_groups(struct model *m, void *state)
@@ -59,6 +87,8 @@ static void create_groups(struct model *m, void *state)
         m->groups[i] = i ? replica_group_add(m->groups[0], o) : replica_group_new(m->ledger, o);
         m->groups[i]->is_switched_off = true;
     }
+    for (int i = 0; i < GROUP_SETTINGS_MAX && m->group_options[0].settings[i]; i++)
+        log_info("sim.setting %s", m->group_options[0].settings[i]);
 }
 
 static void create_topic(struct model *m, const struct history_topic *t)

@@ -113,7 +113,7 @@ static int compare_pairs(const void *a, const void *b)
 
 /* Returns the pairs that can meet, the rarest first, and a last row without names. */
 static struct feature_pair *list_pairs(const struct coverage_totals *totals,
-                               const struct name_table *features)
+                                       const struct name_table *features)
 {
     struct feature_pair *pairs = must_zero(sizeof *pairs * SIM_FEATURES_MAX * SIM_FEATURES_MAX);
     size_t count = 0;

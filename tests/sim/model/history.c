@@ -97,6 +97,7 @@ void history_acknowledge(struct history *h, struct send *s)
     s->is_acknowledged = true;
     h->acknowledged++;
     if (s->key) h->last_acknowledged[s->topic][s->key] = s;
+    if (s->is_consumed[LATE_PULL]) h->last_read[s->key] = s; /* It has overtaken the reply. */
 }
 
 /* After a fault, a queue may be repeated from some message on. That must not happen once the key

@@ -192,8 +192,13 @@ static const struct suite {
     const char *name;
     void (*check)(struct run_options run);
 } suites[] = {
-    {"smoke", check_smoke},   {"quick", check_quick},     {"full", check_full}, {"night", check_night},
-    {"repeat", check_repeat}, {"planted", check_planted}, {0},
+    {"smoke", check_smoke},
+    {"quick", check_quick},
+    {"full", check_full},
+    {"night", check_night},
+    {"repeat", check_repeat},
+    {"planted", check_planted},
+    {0},
 };
 
 /* --- arguments; each function returns whether they are valid --- */

@@ -75,6 +75,7 @@ struct model {
     int fault_count;
     int faults_left; /* in this operation */
     int commits_seen;
+    bool may_swap_late; /* A fault may have held up a change of a group's record in etcd. */
 
     struct coverage coverage;
     int64_t in_use_until_ms[SIM_FEATURES_MAX];
@@ -147,6 +148,10 @@ void devices_note_record(struct model *m, struct slice body);
 
 /* faults.c */
 extern const struct fault common_faults[];
+/* Returns the length of a fault: below, near or far above the time that starts an election. */
+int64_t faults_draw_ms(struct model *m);
+/* Returns a host, more often the leader than another. */
+struct host *faults_draw_host(struct model *m, struct replica_group *g);
 /* Ends the common faults, and starts the hosts of the groups that are switched on. */
 void faults_heal(struct model *m);
 

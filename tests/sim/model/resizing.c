@@ -36,9 +36,9 @@ static void resize_topic(struct model *m, void *state)
     if (r->is_grown)
         command_run(m, "topic resize Fifo --queues 3 --yes" ROUTE_POLL_OPTION);
     else
-        command_run(m, "topic resize Fifo --queues 8 --brokers %sbroker-b%s --yes" ROUTE_POLL_OPTION,
-                    m->is_drained ? "" : "broker-a,",
-                    m->groups[2]->is_switched_off ? "" : ",broker-c");
+        command_run(
+            m, "topic resize Fifo --queues 8 --brokers %sbroker-b%s --yes" ROUTE_POLL_OPTION,
+            m->is_drained ? "" : "broker-a,", m->groups[2]->is_switched_off ? "" : ",broker-c");
     r->is_grown = !r->is_grown;
     model_use(m, "resize", NULL);
 }
@@ -153,12 +153,9 @@ void __wrap_handle_broadcast_consumers(struct broker *b, struct call *call)
 }
 
 static const struct operation operations[] = {
-    {"add-group", add_group, can_add_group, 1},
-    {"resize-topic", resize_topic, NULL, 2},
-    {"cancel-drain", cancel_drain, wants_to_cancel, 3},
-    {"drain-group", drain_group, can_drain, 5},
-    {"remove-group", remove_group, can_remove, 2},
-    {0},
+    {"add-group", add_group, can_add_group, 1},         {"resize-topic", resize_topic, NULL, 2},
+    {"cancel-drain", cancel_drain, wants_to_cancel, 3}, {"drain-group", drain_group, can_drain, 5},
+    {"remove-group", remove_group, can_remove, 2},      {0},
 };
 
 static const struct planted_bug bugs[] = {

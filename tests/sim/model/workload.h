@@ -26,7 +26,7 @@ struct operation {
 
 struct fault {
     const char *name;
-    int weight; /* Those of faults.c add up to about 100. */
+    int weight; /* Those of faults.c have 2 to 30. */
     /* Returns whether it happened, without waiting. `g` is switched on. */
     bool (*inject)(struct model *m, struct replica_group *g);
 };

@@ -3,9 +3,7 @@
 #ifndef SKYLARK_TESTS_SIM_MQTT_COUNTS_H
 #define SKYLARK_TESTS_SIM_MQTT_COUNTS_H
 
-#include <stdint.h>
-
-#define MODEL_COUNTS(X)                                                                            \
+#define MQTT_COUNTS(X)                                                                             \
     X(ACKNOWLEDGED_QOS1, "QoS 1 publishes acknowledged")                                           \
     X(ACKNOWLEDGED_QOS2, "QoS 2 publishes acknowledged")                                           \
     X(PRODUCED, "RocketMQ sends acknowledged")                                                     \
@@ -30,13 +28,14 @@
     X(BROKEN_CHECKPOINTS, "checkpoints interrupted")                                               \
     X(TRIMMED_LOGS, "recoveries after retention")
 
-enum model_count {
+enum mqtt_count {
 #define X(name, text) COUNT_##name,
-    MODEL_COUNTS(X)
+    MQTT_COUNTS(X)
 #undef X
         COUNT_KINDS
 };
 
-extern int64_t model_counts[COUNT_KINDS];
+/* Adds to one of the running model's events. */
+void mqtt_count(enum mqtt_count kind, int count);
 
 #endif

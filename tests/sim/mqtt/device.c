@@ -103,7 +103,7 @@ void device_leave(struct device *device, enum device_exit exit, int64_t pause_ms
     } else {
         wire_abandon(wire);
     }
-    model_counts[COUNT_TAKEOVERS] += exit == EXIT_ABANDON;
+    mqtt_count(COUNT_TAKEOVERS, exit == EXIT_ABANDON);
     forget_connection(device, exit != EXIT_DISCONNECT, pause_ms);
 }
 
@@ -197,7 +197,7 @@ static void handle_connack(struct device *device, const struct mqtt_packet *pack
         device_fail(device, "protocol", "a session is present after Clean Start", 0);
     if (device->session.is_established && !packet->session_present)
         device_fail(device, "lost", "the session is gone", 0);
-    model_counts[COUNT_RESUMED] += device->session.is_established;
+    mqtt_count(COUNT_RESUMED, device->session.is_established);
     device->session.is_established = connection->is_accepted = true;
     uint32_t most = mqtt_property_number(&packet->properties, MQTT_PROP_RECEIVE_MAXIMUM, 4);
     connection->window = most < WINDOW_MAX ? (int)most : WINDOW_MAX;

@@ -82,7 +82,7 @@ static void handle_publish_reply(struct device *device, const struct mqtt_packet
     bool is_refused = packet->reason >= MQTT_UNSPECIFIED_ERROR;
     if (packet->type != MQTT_PUBCOMP && !is_refused) {
         oracle_acknowledged(device->oracle, note);
-        model_counts[note->qos == 1 ? COUNT_ACKNOWLEDGED_QOS1 : COUNT_ACKNOWLEDGED_QOS2]++;
+        mqtt_count(note->qos == 1 ? COUNT_ACKNOWLEDGED_QOS1 : COUNT_ACKNOWLEDGED_QOS2, 1);
     }
     if (packet->type == MQTT_PUBREC && is_refused) note->fate = MUST_NOT_BE_STORED;
     if (packet->type == MQTT_PUBREC && !is_refused) {
@@ -166,7 +166,7 @@ void device_resend(struct device *device)
         } else {
             send_publish(device, outbound, true);
         }
-        model_counts[outbound->is_released ? COUNT_RESENT_PUBREL : COUNT_RESENT_PUBLISH]++;
+        mqtt_count(outbound->is_released ? COUNT_RESENT_PUBREL : COUNT_RESENT_PUBLISH, 1);
     }
     for (int filter = 0; filter < FILTERS; filter++) {
         const struct oracle_subscription *subscription = subscription_of(device, filter);
@@ -229,7 +229,7 @@ static bool is_known_resend(struct device *device, const struct mqtt_packet *pac
         device_fail(device, "lost", "a packet id is reused before its PUBREL", packet->packet_id);
     if (known && !packet->publish.dup)
         device_fail(device, "protocol", "a resend lacks DUP", packet->packet_id);
-    model_counts[COUNT_QOS2_RESENDS] += known != NULL;
+    mqtt_count(COUNT_QOS2_RESENDS, known != NULL);
     if (known || packet->publish.qos != 2) return known;
     if (session->inbound_count == INBOUND_MAX) {
         device_fail(device, "protocol", "too many messages lack a PUBREL", packet->packet_id);

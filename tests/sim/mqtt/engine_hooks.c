@@ -2,6 +2,7 @@
 
 #include "broker/quota/rates.h"
 #include "mqtt/mqtt.h"
+#include "sim/model/model.h"
 #include "sim/mqtt/counts.h"
 
 enum { LEAST_JOURNAL_RECORD_BYTES = 4096 };
@@ -42,16 +43,18 @@ static int64_t count_drops(const struct mqtt_engine *engine)
 
 static void report_drops(struct drop_watch *watch)
 {
+    if (!watch->engine) return;
     int64_t drops = count_drops(watch->engine);
     if (drops > watch->drops && watch->last_routed && engine_hooks.has_small_queues) {
         oracle_dropped(watch->last_routed);
-        model_counts[COUNT_DROPPED]++;
+        mqtt_count(COUNT_DROPPED, 1);
     }
     watch->drops = drops;
 }
 
 static void watch_routing(const struct mqtt_message *message)
 {
+    if (!engine_hooks.oracle) return;
     struct drop_watch *watch = &watches[host_running()->index];
     report_drops(watch);
     watch->last_routed = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
@@ -105,7 +108,7 @@ bool __wrap_quota_try_mqtt(struct broker *b, enum quota_direction direction,
                            const struct quota_mqtt_message *message)
 {
     enum { PERIOD_MS = 500, REFUSING_MS = 350 };
-    bool is_refusing = sim_now_ms(host_running()->group->sim) % PERIOD_MS < REFUSING_MS;
+    bool is_refusing = sim_now_ms(model_current()->sim) % PERIOD_MS < REFUSING_MS;
     if (engine_hooks.has_quota && direction == QUOTA_OUT && is_refusing) return false;
     return __real_quota_try_mqtt(b, direction, message);
 }
@@ -113,24 +116,24 @@ bool __wrap_quota_try_mqtt(struct broker *b, enum quota_direction direction,
 static enum mqtt_read read_journal(void *ctx, int64_t log_offset, struct slice *out)
 {
     enum mqtt_read result = broker_host.read_journal(ctx, log_offset, out);
-    model_counts[COUNT_PAGES] += result == MQTT_READ_READY;
+    mqtt_count(COUNT_PAGES, result == MQTT_READ_READY);
     return result;
 }
 
 /* --- recoveries and checkpoints --- */
 
 /* An operation counts as interrupted until it ends. */
-static void begin_operation(enum model_count interrupted)
+static void begin_operation(enum mqtt_count interrupted)
 {
-    model_counts[interrupted]++;
+    mqtt_count(interrupted, 1);
     if (engine_hooks.on_delicate_moment)
         engine_hooks.on_delicate_moment(engine_hooks.ctx, host_running());
 }
 
 static void checkpoint_written(void *ctx)
 {
-    model_counts[COUNT_BROKEN_CHECKPOINTS]--;
-    model_counts[COUNT_CHECKPOINTS]++;
+    mqtt_count(COUNT_BROKEN_CHECKPOINTS, -1);
+    mqtt_count(COUNT_CHECKPOINTS, 1);
     log_info("sim.checkpoint_written");
     broker_host.checkpoint_written(ctx);
 }
@@ -151,9 +154,10 @@ struct mqtt_engine *__wrap_mqtt_engine_new(const struct mqtt_engine_options *opt
 
 void __wrap_mqtt_engine_start(struct mqtt_engine *engine)
 {
-    model_counts[COUNT_BROKEN_RECOVERIES]--;
-    model_counts[COUNT_RECOVERIES]++;
-    watches[host_running()->index] = (struct drop_watch){engine, count_drops(engine), NULL};
+    mqtt_count(COUNT_BROKEN_RECOVERIES, -1);
+    mqtt_count(COUNT_RECOVERIES, 1);
+    if (engine_hooks.oracle)
+        watches[host_running()->index] = (struct drop_watch){engine, count_drops(engine), NULL};
     __real_mqtt_engine_start(engine);
 }
 
@@ -169,7 +173,7 @@ int64_t __wrap_mqtt_engine_begin_checkpoint(struct mqtt_engine *engine)
 void __wrap_mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset)
 {
     report_drops(&watches[host_running()->index]);
-    if (engine_hooks.bug == MQTT_BUG_CONFIRMS_EARLY) log_offset += GROUP_LOG_FILE_BYTES;
+    if (bug_is_planted("confirms-early")) log_offset += GROUP_LOG_FILE_BYTES;
     __real_mqtt_engine_confirm(engine, log_offset);
 }
 
@@ -178,12 +182,12 @@ void __wrap_mqtt_engine_replay_message(struct mqtt_engine *engine,
                                        struct mqtt_ref ref)
 {
     struct mqtt_message changed = *message;
-    if (engine_hooks.bug == MQTT_BUG_FORGETS_MESSAGES && message->qos == 1 && !seal.is_will &&
+    if (bug_is_planted("forgets-messages") && message->qos == 1 && !seal.is_will &&
         !message->retain)
         return;
-    if (engine_hooks.bug == MQTT_BUG_FORGETS_PACKET_IDS) seal.packet_id = 0;
-    if (engine_hooks.bug == MQTT_BUG_FORGETS_WILLS) seal.is_will = false;
-    if (engine_hooks.bug == MQTT_BUG_FORGETS_RETAINED) changed.retain = false;
+    if (bug_is_planted("forgets-packet-ids")) seal.packet_id = 0;
+    if (bug_is_planted("forgets-wills")) seal.is_will = false;
+    if (bug_is_planted("forgets-retained")) changed.retain = false;
     watch_replay(message);
     __real_mqtt_engine_replay_message(engine, &changed, seal, ref);
 }

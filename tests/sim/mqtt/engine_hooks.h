@@ -7,19 +7,8 @@
 #include "sim/mqtt/oracle.h"
 #include "sim/replica_group.h"
 
-enum mqtt_bug {
-    MQTT_BUG_NONE,
-    MQTT_BUG_CONFIRMS_EARLY,
-    MQTT_BUG_FORGETS_MESSAGES,
-    MQTT_BUG_FORGETS_PACKET_IDS,
-    MQTT_BUG_FORGETS_WILLS,
-    MQTT_BUG_FORGETS_RETAINED,
-    MQTT_BUG_COUNT,
-};
-
 struct engine_hooks {
-    enum mqtt_bug bug;
-    struct oracle *oracle;
+    struct oracle *oracle; /* NULL in other presets, whose queues are not watched. */
     bool has_small_queues; /* Otherwise no drop is excused. */
     bool has_quota;        /* Deliveries are refused for most of the time. */
     /* Runs inside a turn of the host, when a recovery or a checkpoint begins. May be NULL. */

@@ -4,8 +4,6 @@
 
 #include <assert.h>
 
-int64_t model_counts[COUNT_KINDS];
-
 /* The first three belong to a RocketMQ topic, and the others to the default topic. */
 const char *const oracle_topics[TOPICS] = {
     LEDGER_TOPIC "/a", LEDGER_TOPIC "/a/b", LEDGER_TOPIC "/jobs", "home/a", "home/jobs",
@@ -159,7 +157,7 @@ static void take_retained(struct oracle *oracle, int device, const struct note *
         fail_delivery(oracle, "doubled", device, note, "as retained more often than it subscribed");
     session->retained_owed[note->topic] = false;
     session->retained_received[note->topic] = note->number;
-    model_counts[COUNT_RETAINED]++;
+    mqtt_count(COUNT_RETAINED, 1);
 }
 
 static bool was_subscribed(const struct oracle_session *session, const struct note *note)
@@ -196,9 +194,9 @@ static void take_routed(struct oracle *oracle, int device, struct note *note, in
     if (!receipt->copies && qos < receipt->owed_qos)
         fail_delivery(oracle, "wrong", device, note, "with less than the granted QoS");
     if (!receipt->copies && reader == device) check_order(oracle, device, note);
-    model_counts[COUNT_OWED] += !receipt->copies && receipt->owed_qos;
-    model_counts[COUNT_SHARED] += reader != device;
-    model_counts[COUNT_QOS1_DUPLICATES] += receipt->copies && qos == 1;
+    mqtt_count(COUNT_OWED, !receipt->copies && receipt->owed_qos);
+    mqtt_count(COUNT_SHARED, reader != device);
+    mqtt_count(COUNT_QOS1_DUPLICATES, receipt->copies && qos == 1);
     receipt->copies += receipt->copies < UINT8_MAX;
     receipt->is_exclusive |= qos != 1;
 }
@@ -312,7 +310,7 @@ void oracle_subscription_answered(struct oracle *oracle, int device, int filter)
     }
     subscription->state = UNSUBSCRIBED;
     subscription->ended = ++oracle->tick;
-    model_counts[COUNT_UNSUBSCRIBED]++;
+    mqtt_count(COUNT_UNSUBSCRIBED, 1);
 }
 
 /* A shared subscription is still owed the QoS 1 messages that a visitor has not acknowledged. */

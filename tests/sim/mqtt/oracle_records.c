@@ -71,7 +71,7 @@ void oracle_check_records(struct oracle *oracle)
         if (!note->records) continue;
         check_record_order(oracle, note);
         oracle_acknowledged(oracle, note); /* Even without a reply, it is owed now. */
-        model_counts[COUNT_WILLS] += note->is_will;
+        mqtt_count(COUNT_WILLS, note->is_will);
     }
 }
 

@@ -1,16 +1,25 @@
-#include "sim/mqtt/run.h"
-
+/* run.c: the course of the preset "mqtt" (README.md). */
 #include "sim/mqtt/counts.h"
 #include "sim/mqtt/engine_hooks.h"
 #include "sim/mqtt/schedule.h"
 
-#include <stdio.h>
-
 enum {
-    PATIENCE_MS = 60000,
+    RECOVERY_MS = 60000,
+    SEEDS_PER_FAILOVER_GROUP = 6,
     QUIET_MS = 400,           /* Enough for a packet's way into the log, and for a checkpoint. */
     FULL_ENOUGH_PERCENT = 80, /* Retention deletes expired files at once, and writes go on. */
 };
+
+static const char *const events[] = {
+#define X(name, text) text,
+    MQTT_COUNTS(X)
+#undef X
+        NULL};
+
+void mqtt_count(enum mqtt_count kind, int count)
+{
+    if (engine_hooks.oracle) model_count(model_current(), events[kind], count);
+}
 
 static bool has_failed(const struct site *site)
 {
@@ -42,7 +51,7 @@ static bool is_settled(void *ctx)
 /* Waits until all clients are connected and idle, and have all that they are owed. */
 static void settle(struct site *site)
 {
-    if (has_failed(site) || world_wait(&site->world, is_settled, site, PATIENCE_MS)) return;
+    if (has_failed(site) || world_wait(&site->world, is_settled, site, RECOVERY_MS)) return;
     const struct device *device = find_unfinished(site);
     if (device)
         ledger_fail(site->world.ledger, "stuck: device %d waits for %s", device->index,
@@ -92,7 +101,7 @@ static void connect_auditor(struct site *site)
     struct device *auditor = &site->devices[AUDITOR];
     device_leave(auditor, EXIT_DISCONNECT, 0);
     device_set_mood(auditor, DEVICE_PLAIN);
-    if (!world_wait(&site->world, is_accepted, auditor, PATIENCE_MS))
+    if (!world_wait(&site->world, is_accepted, auditor, RECOVERY_MS))
         ledger_fail(site->world.ledger, "stuck: no client can connect");
 }
 
@@ -158,7 +167,7 @@ static void check_retention(struct site *site)
     restart_leader(site);
     settle_fully(site);
     if (has_failed(site)) return;
-    model_counts[COUNT_TRIMMED_LOGS] += !host_log_bytes(site_leader(site), 0).n;
+    mqtt_count(COUNT_TRIMMED_LOGS, !host_log_bytes(site_leader(site), 0).n);
     EACH_DEVICE(site, device)
     {
         device_publish(device, (struct note){.topic = device->index % TOPICS, .qos = 2});
@@ -166,17 +175,40 @@ static void check_retention(struct site *site)
     check_retained(site);
 }
 
-struct run_result run_seed(uint64_t seed, bool with_failover)
+static void run(struct model *m)
 {
     static void (*const phases[])(struct site * site) = {
         start_clients, schedule_run,   recover_from_faults, decide_last_wills,
         check_records, check_retained, check_retention,
     };
-    struct site *site = site_new(seed, with_failover);
+    struct site *site = model_state(m, "mqtt");
+    site_init(site, m, m->options.seed % SEEDS_PER_FAILOVER_GROUP == 0);
     for (size_t i = 0; i < sizeof phases / sizeof *phases && !has_failed(site); i++)
         phases[i](site);
-    struct run_result result = {.trace = sim_trace(site->world.sim)};
-    snprintf(result.violation, sizeof result.violation, "%s", site->world.ledger->violation);
-    site_free(site);
-    return result;
+    site_done(site);
 }
+
+static const struct planted_bug bugs[] = {
+    {"confirms-early", "mqtt", "lost: "},        {"forgets-messages", "mqtt", "lost: message"},
+    {"forgets-packet-ids", "mqtt", "doubled: "}, {"forgets-wills", "mqtt", "doubled: "},
+    {"forgets-retained", "mqtt", "retained: "},  {0},
+};
+
+const struct workload mqtt_workload = {
+    .name = "mqtt",
+    .state_bytes = sizeof(struct site),
+    .faults = mqtt_faults,
+    .bugs = bugs,
+    .events = events,
+};
+
+const struct preset mqtt_preset = {
+    .name = "mqtt",
+    .workloads = "mqtt",
+    .faults = "part-from-group,slow-link,cut-connections,hang-connection,crash-host,crash-in-write,"
+              "stop-host,slow-disk,full-disk",
+    .run = run,
+    .covering_seeds = 60,
+    .quick_seeds = 24,
+    .full_seeds = 600,
+};

@@ -18,22 +18,6 @@ static int group_of(const struct device *device)
     return device->oracle->sessions[device->index].group;
 }
 
-/* Returns the length of a fault. Only the longest ones lead to an election. */
-static int64_t duration_ms(struct site *site)
-{
-    uint32_t longest = site->world.group->options.single ? 1500 : 5000;
-    return site_draw(site, 1, (uint32_t[]){20, 200, longest}[site_draw(site, 0, 2)]);
-}
-
-/* Returns a host, mostly the leader. */
-static struct host *victim(struct site *site)
-{
-    struct replica_group *group = site->world.group;
-    struct host *leader = site_leader(site);
-    if (leader && !site_one_in(site, 4)) return leader;
-    return &group->hosts[site_draw(site, 0, (uint32_t)group->options.hosts - 1)];
-}
-
 /* --- clients --- */
 
 static struct note draw_message(struct site *site)
@@ -85,7 +69,7 @@ static void leave(struct site *site)
 {
     struct device *device = any_device(site);
     enum device_exit exit = site_draw(site, 0, EXIT_WITH_WILL);
-    device_leave(device, exit, duration_ms(site));
+    device_leave(device, exit, faults_draw_ms(site->model));
 }
 
 static void take_over(struct site *site)
@@ -104,112 +88,62 @@ static void reset_session(struct site *site)
 static void pause_reading(struct site *site)
 {
     struct device *device = any_device(site);
-    device_pause_reading(device, duration_ms(site));
+    device_pause_reading(device, faults_draw_ms(site->model));
 }
 
-/* --- the network --- */
+/* --- faults --- */
 
-static void cut_connections(struct site *site)
+static struct site_gateway *any_gateway(struct model *m)
 {
-    log_info("sim.cut_connections");
-    for (uint32_t left = site_draw(site, 1, 4); left; left--)
-        sim_cut_one(site->world.sim);
-}
-
-static void hang_connection(struct site *site)
-{
-    log_info("sim.hang_connection");
-    sim_hang_one(site->world.sim, duration_ms(site));
+    struct site *site = model_state(m, "mqtt");
+    return &site->gateways[model_draw(m, GATEWAYS)];
 }
 
 /* The broker learns late that the gateway's clients are gone, and still gets their last packets. */
-static void part_gateway(struct site *site)
+static bool part_gateway(struct model *m, struct replica_group *g)
 {
-    struct site_gateway *gateway = &site->gateways[site_draw(site, 0, GATEWAYS - 1)];
-    struct host *host = victim(site);
+    struct site_gateway *gateway = any_gateway(m);
+    struct host *host = faults_draw_host(m, g);
     log_info("sim.partition gateway=%s host=%s", gateway->ip, host->ip);
-    sim_partition(site->world.sim, gateway->ip, host->ip, duration_ms(site));
-    if (site_one_in(site, 2)) site_kill_gateway(gateway, duration_ms(site));
+    sim_partition(m->sim, gateway->ip, host->ip, faults_draw_ms(m));
+    if (model_draw(m, 2)) site_kill_gateway(gateway, faults_draw_ms(m));
+    return true;
 }
 
-/* The gateways still reach the old leader, while another may be elected. */
-static void part_from_group(struct site *site)
+static bool kill_gateway(struct model *m, struct replica_group *g)
 {
-    struct host *lonely = victim(site);
-    if (lonely->group->options.single) return;
-    int64_t ms = duration_ms(site);
-    log_info("sim.partition host=%s ms=%d", lonely->ip, (int)ms);
-    EACH_HOST(lonely->group, host)
-    {
-        if (host != lonely) sim_partition(site->world.sim, lonely->ip, host->ip, ms);
-    }
-    if (site_one_in(site, 2)) sim_partition(site->world.sim, lonely->ip, GROUP_ETCD_IP, ms);
-}
-
-/* --- processes and disks --- */
-
-static void kill_gateway(struct site *site)
-{
-    struct site_gateway *gateway = &site->gateways[site_draw(site, 0, GATEWAYS - 1)];
-    site_kill_gateway(gateway, duration_ms(site));
-}
-
-static void crash_broker(struct site *site)
-{
-    struct host *host = victim(site);
-    if (site_one_in(site, 6)) host->crash_in_start = site_draw(site, 1, 40);
-    site_crash(site, host, duration_ms(site));
-}
-
-static void crash_in_disk_change(struct site *site)
-{
-    struct host *host = victim(site);
-    host->down_ms = duration_ms(site);
-    host_crash_at(host, site_draw(site, 1, 12));
-}
-
-static void stop_broker(struct site *site)
-{
-    struct host *host = victim(site);
-    host_stop(host, duration_ms(site));
-}
-
-static void repair_disk(void *ctx)
-{
-    struct host *host = ctx;
-    sim_fs_set_space(host->disk, -1);
-    if (host->process) sim_process_delay_work(host->process, 0);
-}
-
-static void slow_disk(struct site *site)
-{
-    struct host *host = victim(site);
-    if (!host->process) return;
-    log_info("sim.slow_disk host=%s", host->ip);
-    sim_process_delay_work(host->process, site_draw(site, 5, 300));
-    sim_after(site->world.sim, duration_ms(site), repair_disk, host);
-}
-
-static void fill_disk(struct site *site)
-{
-    struct host *host = victim(site);
-    log_info("sim.full_disk host=%s", host->ip);
-    sim_fs_set_space(host->disk, 0);
-    sim_after(site->world.sim, duration_ms(site), repair_disk, host);
+    struct site_gateway *gateway = any_gateway(m);
+    (void)g;
+    site_kill_gateway(gateway, faults_draw_ms(m));
+    return true;
 }
 
 /* A replica opens its store again without a start, so only a single broker's pages go. */
-static void evict_log(struct site *site)
+static bool evict_log(struct model *m, struct replica_group *g)
 {
-    struct host *host = victim(site);
+    struct host *host = faults_draw_host(m, g);
     if (host->single) sim_fs_evict(host->disk, GROUP_ROOT "/commitlog");
+    return host->single;
+}
+
+const struct fault mqtt_faults[] = {
+    {"part-gateway", 5, part_gateway},
+    {"kill-gateway", 5, kill_gateway},
+    {"evict-log", 7, evict_log},
+    {0},
+};
+
+static void inject_fault(struct site *site)
+{
+    faults_inject(site->model);
 }
 
 static void crash_if_aimed(void *ctx)
 {
     struct site *site = ctx;
     struct host *leader = site_leader(site);
-    if (leader && engine_hooks.on_delicate_moment) site_crash(site, leader, duration_ms(site));
+    if (leader && engine_hooks.on_delicate_moment)
+        site_crash(site, leader, faults_draw_ms(site->model));
 }
 
 /* Recoveries and checkpoints are too short to hit by chance. */
@@ -220,7 +154,7 @@ static void aim_crash(void *ctx, struct host *host)
     if (site_one_in(site, 2)) {
         sim_after(site->world.sim, site_draw(site, 0, 3), crash_if_aimed, site);
     } else {
-        host->down_ms = duration_ms(site);
+        host->down_ms = faults_draw_ms(site->model);
         host_crash_at(host, site_draw(site, 1, 6));
     }
 }
@@ -231,15 +165,8 @@ static const struct {
     uint32_t weight;
     void (*run)(struct site *site);
 } events[] = {
-    {30, publish_burst},  {18, subscribe},
-    {8, unsubscribe},     {8, leave},
-    {6, take_over},       {3, reset_session},
-    {3, pause_reading},   {3, cut_connections},
-    {2, hang_connection}, {2, part_gateway},
-    {2, part_from_group}, {2, kill_gateway},
-    {5, crash_broker},    {2, crash_in_disk_change},
-    {1, stop_broker},     {3, slow_disk},
-    {1, fill_disk},       {3, evict_log},
+    {30, publish_burst}, {18, subscribe},    {8, unsubscribe},   {8, leave},
+    {6, take_over},      {3, reset_session}, {3, pause_reading}, {26, inject_fault},
 };
 
 static void run_event(struct site *site)
@@ -276,20 +203,6 @@ static void take_step(struct site *site)
     sim_run_for(sim, site_draw(site, 0, site_one_in(site, 6) ? 300 : 15));
 }
 
-static void end_faults(struct site *site)
-{
-    log_info("sim.heal");
-    engine_hooks.on_delicate_moment = NULL;
-    sim_heal(site->world.sim);
-    EACH_HOST(site->world.group, host)
-    {
-        host->down_ms = 0;
-        host->crash_in_start = 0;
-        host_crash_at(host, 0);
-        repair_disk(host);
-    }
-}
-
 void schedule_run(struct site *site)
 {
     engine_hooks.on_delicate_moment = aim_crash;
@@ -298,5 +211,6 @@ void schedule_run(struct site *site)
         if (ledger_violation(site->world.ledger)) break;
         take_step(site);
     }
-    end_faults(site);
+    engine_hooks.on_delicate_moment = NULL;
+    faults_heal(site->model);
 }

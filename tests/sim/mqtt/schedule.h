@@ -4,6 +4,8 @@
 
 #include "sim/mqtt/site.h"
 
+extern const struct fault mqtt_faults[];
+
 /* Lets a device subscribe to a random filter, or to its shared subscription. */
 void schedule_subscribe(struct site *site, struct device *device);
 /* Runs random steps, and then ends all faults. Servers may still be starting afterwards. */

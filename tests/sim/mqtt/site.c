@@ -89,25 +89,25 @@ void site_kill_gateway(struct site_gateway *gateway, int64_t down_ms)
     log_info("sim.end gateway=%s", gateway->ip);
     end_gateway(gateway);
     sim_after(gateway->site->world.sim, down_ms, start_gateway, gateway);
-    model_counts[COUNT_GATEWAY_KILLS]++;
+    mqtt_count(COUNT_GATEWAY_KILLS, 1);
 }
 
 /* --- the producer --- */
 
-struct send {
+struct pending_send {
     struct site *site;
     struct note *note;
 };
 
 static void on_sent(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct send *send = ctx;
+    struct pending_send *send = ctx;
     struct site *site = send->site;
     int32_t code = group_client_code(&site->producer, e, reply);
     log_info("sim.produced message=%d code=%d", send->note->number, code);
     if (code == RESPONSE_SUCCESS) {
         oracle_acknowledged(&site->oracle, send->note);
-        model_counts[COUNT_PRODUCED]++;
+        mqtt_count(COUNT_PRODUCED, 1);
     }
     if (--site->sends_in_flight == 0 && code == RESPONSE_SUCCESS)
         site->producer_stream = send->note->stream;
@@ -126,8 +126,8 @@ void site_produce(struct site *site, struct note draft)
     draft.stream = site->producer_stream ? site->producer_stream : ++site->oracle.streams;
     site->producer_stream = 0;
     site->sends_in_flight++;
-    struct send *send = must_alloc(sizeof *send);
-    *send = (struct send){site, oracle_add(&site->oracle, &draft)};
+    struct pending_send *send = must_alloc(sizeof *send);
+    *send = (struct pending_send){site, oracle_add(&site->oracle, &draft)};
     const char *topic = oracle_topics[draft.topic];
     struct buf properties = BUF_EMPTY;
     put_property(&properties, "originMqttTopic", topic);
@@ -269,16 +269,15 @@ static void add_devices(struct site *site)
     }
 }
 
-struct site *site_new(uint64_t seed, bool with_failover)
+void site_init(struct site *site, struct model *m, bool with_failover)
 {
-    struct site *site = must_zero(sizeof *site);
     struct world *world = &site->world;
-    struct sim_options network = sim_options_default(seed);
-    world->sim = sim_new(&network);
-    world->ledger = ledger_new(world->sim);
+    site->model = m;
+    world->sim = m->sim;
+    world->ledger = m->ledger;
     choose_network(site);
     struct replica_group_options options = choose_servers(site, with_failover);
-    world->group = replica_group_new(world->ledger, &options);
+    world->group = m->groups[0] = replica_group_new(world->ledger, &options);
     group_client_init(&world->admin, world->group, 1, NULL);
     group_client_pin(&world->admin, &world->group->hosts[0]);
     group_client_init(&site->producer, world->group, 2, NULL);
@@ -294,10 +293,9 @@ struct site *site_new(uint64_t seed, bool with_failover)
         site->gateways[i] = (struct site_gateway){.site = site, .ip = gateway_ips[i]};
         start_gateway(&site->gateways[i]);
     }
-    return site;
 }
 
-void site_free(struct site *site)
+void site_done(struct site *site)
 {
     struct world *world = &site->world;
     for (int i = 0; i < DEVICES; i++)
@@ -306,14 +304,11 @@ void site_free(struct site *site)
         end_gateway(&site->gateways[i]);
     EACH_HOST(world->group, host)
     {
-        model_counts[COUNT_BROKER_STARTS] += host->starts;
+        mqtt_count(COUNT_BROKER_STARTS, host->starts);
     }
     group_client_done(&site->producer);
     group_client_done(&world->admin);
-    replica_group_free(world->group);
     config_done(&site->gateway_config);
     buf_done(&site->oracle.payload);
-    ledger_free(world->ledger);
-    sim_free(world->sim);
-    free(site);
+    engine_hooks = (struct engine_hooks){0};
 }

@@ -5,6 +5,7 @@
 #define SKYLARK_TESTS_SIM_MQTT_SITE_H
 
 #include "sim/failover_world.h"
+#include "sim/model/model.h"
 #include "sim/mqtt/device.h"
 
 enum { SITE_GRACE_MS = 300, SITE_CLEAN_INTERVAL_MS = 1000 };
@@ -17,6 +18,7 @@ struct site_gateway {
 };
 
 struct site {
+    struct model *model;
     struct world world; /* Without its monitor and its clients, except for `admin`. */
     struct oracle oracle;
     struct config gateway_config;
@@ -31,8 +33,9 @@ struct site {
     for (struct device *device = (site)->devices; device < (site)->devices + AUDITOR; device++)
 
 /* Starts the servers and creates the topic. The devices are switched off. */
-struct site *site_new(uint64_t seed, bool with_failover);
-void site_free(struct site *site);
+void site_init(struct site *site, struct model *m, bool with_failover);
+/* The model frees the servers. */
+void site_done(struct site *site);
 /* Returns a number from `least` to `most`. */
 uint32_t site_draw(struct site *site, uint32_t least, uint32_t most);
 bool site_one_in(struct site *site, uint32_t n);

@@ -1,13 +1,8 @@
-#include "sim/planted_bugs.h"
-
+/* failover_bugs.c: the planted bugs of the preset "failover". */
 #include "etcd/etcd.h"
 #include "failover/record.h"
 #include "replication/sender.h"
-#include "sim/replica_group.h"
-
-const char *const planted_bug_names[BUG_COUNT] = {"none", "confirm-alone", "shrink-early",
-                                                  "elect-outside-set"};
-enum planted_bug planted_bug;
+#include "sim/model/model.h"
 
 const struct replica_link *__real_sender_next(const struct sender *sender, size_t *at);
 const struct replica_link *__wrap_sender_next(const struct sender *sender, size_t *at);
@@ -23,7 +18,7 @@ const struct replica_link *__wrap_sender_next(const struct sender *sender, size_
 {
     static struct replica_link false_link;
     const struct replica_link *link = __real_sender_next(sender, at);
-    if (planted_bug != BUG_CONFIRM_ALONE || !link || link->offset < 0) return link;
+    if (!bug_is_planted("confirm-alone") || !link || link->offset < 0) return link;
     false_link = *link;
     false_link.offset = INT64_MAX;
     return &false_link;
@@ -51,7 +46,7 @@ static void ignore_result(void *ctx, err_t e, const struct etcd_result *result)
 void __wrap_etcd_swap(struct etcd *etcd, struct slice key, struct slice expected,
                       struct slice value, etcd_done *done, void *ctx)
 {
-    bool lies = planted_bug == BUG_SHRINK_EARLY && expected.p && shrinks_set(expected, value);
+    bool lies = bug_is_planted("shrink-early") && expected.p && shrinks_set(expected, value);
     __real_etcd_swap(etcd, key, expected, value, lies ? ignore_result : done, ctx);
     if (lies) done(ctx, NULL, &(struct etcd_result){.value = value, .swapped = true});
 }
@@ -60,7 +55,7 @@ void __wrap_etcd_swap(struct etcd *etcd, struct slice key, struct slice expected
 err_t __wrap_group_record_decode(struct slice text, struct group_record *out)
 {
     err_t e = __real_group_record_decode(text, out);
-    const struct host *reader = planted_bug == BUG_ELECT_OUTSIDE_SET ? host_running() : NULL;
+    const struct host *reader = bug_is_planted("elect-outside-set") ? host_running() : NULL;
     for (size_t i = 0; !e && reader && i < out->count; i++)
         if (!strcmp(out->members[i].address, reader->address)) out->members[i].in_sync = true;
     return e;
