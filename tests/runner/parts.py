@@ -18,14 +18,6 @@ MODELS = {
     "tests/flow/retry_model": 0.5,
     "tests/flow/transaction_model": 0.25,
     "tests/flow/waiting_model": 0.2,
-    "tests/sim/mqtt/mqtt_model": 1,
-}
-# The programs for tests/sim/run_seeds, and their seeds.
-SIMULATIONS = {
-    "tests/sim/failover_sim": ("FAILOVER_SEEDS", 20, 300, 50000),
-    "tests/sim/definitions/definitions_sim": ("DEFINITION_SEEDS", 10, 200, 20000),
-    "tests/sim/resizing/resizing_sim": ("RESIZING_SEEDS", 4, 200, 10000),
-    "tests/sim/storage/storage_sim": ("STORAGE_SEEDS", 8, 200, 20000),
 }
 
 
@@ -99,8 +91,10 @@ def sim(plan):
     for program, share in MODELS.items():
         yield model(plan, "sim", program, max(1, int(seeds * share)))
     yield simulation(plan, "tests/sim/run", "tests/sim/cluster_sim", seeds)
-    for program, amounts in SIMULATIONS.items():
-        yield simulation(plan, "tests/sim/run_seeds", program, plan.amount(*amounts))
+    jobs = plan.pick(1, min(CORES, 64))
+    command = plan.plain / "tests/sim/skylark_sim", plan.pick("quick", "full", "night")
+    options = {"seconds": plan.pick(45, 720, 14400) / jobs, "targets": ["plain:skylark_sim"]}
+    yield batch("sim/skylark_sim", *command, "--jobs", jobs, cores=jobs, **options)
 
 
 def crash(plan):

@@ -8,14 +8,14 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-enum { PLANTED_SEEDS = 500, REPEATED_SEEDS = 3, NIGHT_FACTOR = 5 };
+enum { PLANTED_SEEDS = 500, REPEATED_SEEDS = 3, NIGHT_FACTOR = 20 };
 
 static const char usage[] =
     "usage: skylark_sim PRESET SEED [COUNT]   runs COUNT seeds; SEED may be \"random\"\n"
     "       skylark_sim smoke [PRESET]        one seed\n"
     "       skylark_sim quick [PRESET]        a few fixed seeds, and the kept ones\n"
     "       skylark_sim full [PRESET]         many fixed seeds, and all other checks\n"
-    "       skylark_sim night [PRESET]        five times as many seeds, from a random start\n"
+    "       skylark_sim night [PRESET]        20 times as many seeds, from a random start\n"
     "       skylark_sim repeat [PRESET]       checks that a seed repeats its run\n"
     "       skylark_sim planted [PRESET]      checks that the planted bugs are caught\n"
     "  --jobs N          processes, 1 to 64; default 1\n"
