@@ -13,7 +13,7 @@ set_tests_properties(cluster_sim_sync cluster_sim_async cluster_sim_repeat PROPE
 
 # A failover group: for its scenarios, and for skylark_sim.
 add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c group_client.c
-  group_producer.c group_consumers.c group_faults.c failover_world.c seed_runner.c)
+  group_producer.c group_consumers.c group_faults.c failover_world.c)
 target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
 target_link_options(failover_world INTERFACE
   -Wl,--wrap=store_truncate,--wrap=random_seed,--wrap=machine_memory_bytes)
@@ -28,12 +28,10 @@ room_test(failover_applications_test SOURCES applications.c applications_flow.c 
   USES group_proxy client)
 
 add_subdirectory(model)
-add_subdirectory(definitions)
-add_subdirectory(storage)
 
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)
-  foreach(program definitions_sim skylark_sim storage_sim)
+  foreach(program skylark_sim)
     target_link_libraries(${program} PRIVATE
       "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")
   endforeach()

@@ -45,6 +45,7 @@ struct group_proxy *group_proxy_new(struct ledger *ledger)
     p->ledger = ledger;
     p->loop = sim_loop_new(sim_process_new(ledger->sim, GROUP_PROXY_IP));
     config_init(&p->config, CONFIG_PROXY);
+    replica_group_share_security(&p->config);
     sim_call(p->loop, start, p);
     return p;
 }

@@ -75,6 +75,17 @@ static void set_pair(struct host *h, const char *pair)
     check(h->group, config_set(&h->config, key, value), pair);
 }
 
+void replica_group_share_security(struct config *config)
+{
+    const char *const *settings = current_group->options.settings;
+    for (size_t i = 0; i < GROUP_SETTINGS_MAX && settings[i]; i++) {
+        struct slice value = slice_text(settings[i]), key;
+        slice_split(&value, '=', &key);
+        if (slice_starts(key, SLICE("auth")) || slice_eq(key, SLICE("initAuthenticationUser")))
+            check(current_group, config_set(config, key, value), settings[i]);
+    }
+}
+
 static void configure(struct host *h)
 {
     const struct replica_group_options *o = &h->group->options;
@@ -299,6 +310,7 @@ void host_wipe(struct host *h)
     sim_fs_free(h->disk);
     h->disk = sim_fs_new(random_u64(sim_random(h->group->sim)));
     h->damaged_ms = sim_now_ms(h->group->sim);
+    if (h->on_wiped) h->on_wiped(h);
 }
 
 void host_freeze(struct host *h, bool frozen)

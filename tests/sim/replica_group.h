@@ -53,6 +53,7 @@ struct host {
     int starts;
     uint64_t crash_in_truncation; /* 0, or at which disk change of its next truncation it crashes */
     uint64_t crash_in_start;      /* the same for its next start */
+    void (*on_wiped)(struct host *h); /* Puts files on a new disk. May be NULL. */
     struct buf log;
 };
 
@@ -101,6 +102,9 @@ void replica_group_replace_namesrv(struct replica_group *first);
 struct host *replica_group_leader(struct replica_group *g);
 /* Returns the host with the IP address of `address`, also of a later group, or NULL. */
 struct host *replica_group_host(struct replica_group *g, const struct addr *address);
+
+/* Gives a proxy or a gateway the brokers' settings for authentication and authorization. */
+void replica_group_share_security(struct config *config);
 
 /* Returns the host whose turn or job is running, or NULL. */
 struct host *host_running(void);

@@ -8,7 +8,7 @@ enum { FIRST_NUMBER = 1000, NUMBER_STEP = 4 };
 #define EACH_CHANGE(h, c)                                                                          \
     for (struct change *c = (h)->changes; c < (h)->changes + (h)->change_count; c++)
 
-struct change *history_add_change(struct history *h, int thing, int group, enum action action)
+struct change *history_add_change(struct edit_history *h, int thing, int group, enum action action)
 {
     assert(h->change_count < CHANGES_MAX);
     int number = FIRST_NUMBER + NUMBER_STEP * h->change_count;
@@ -18,21 +18,21 @@ struct change *history_add_change(struct history *h, int thing, int group, enum 
     return c;
 }
 
-static void note_applied(struct history *h, struct change *c, int group)
+static void note_applied(struct edit_history *h, struct change *c, int group)
 {
     int *known = &h->known[c->thing][group];
     if (c->ended == NEVER) c->ended = ++h->now;
     if (!c->is_blind && *known < c->sent) *known = c->sent;
 }
 
-void history_acknowledge(struct history *h, struct change *c)
+void history_acknowledge_change(struct edit_history *h, struct change *c)
 {
     note_applied(h, c, c->group);
     c->acknowledged = ++h->now;
     h->changes_acknowledged++;
 }
 
-void history_note_restore(struct history *h, int snapshot)
+void history_note_restore(struct edit_history *h, int snapshot)
 {
     EACH_CHANGE(h, c)
     {
@@ -48,7 +48,7 @@ struct demands {
     int changed, deleted;
 };
 
-static struct demands find_demands(struct history *h, int thing, int group, int time)
+static struct demands find_demands(struct edit_history *h, int thing, int group, int time)
 {
     struct demands demands = {0};
     EACH_CHANGE(h, c)
@@ -62,7 +62,7 @@ static struct demands find_demands(struct history *h, int thing, int group, int 
     return demands;
 }
 
-static bool may_happen_after(struct history *h, int thing, enum action action, int time)
+static bool may_happen_after(struct edit_history *h, int thing, enum action action, int time)
 {
     EACH_CHANGE(h, c)
     {
@@ -72,7 +72,7 @@ static bool may_happen_after(struct history *h, int thing, enum action action, i
     return false;
 }
 
-void history_observe(struct history *h, int thing, int group, int sent, int number)
+void history_observe(struct edit_history *h, int thing, int group, int sent, int number)
 {
     struct demands demands = find_demands(h, thing, group, sent);
     const char *name = things[thing].name;
@@ -93,18 +93,18 @@ void history_observe(struct history *h, int thing, int group, int sent, int numb
         note_applied(h, c, group);
 }
 
-struct send *history_add_send(struct history *h, int thing, int group)
+struct probe *history_add_send(struct edit_history *h, int thing, int group)
 {
-    assert(h->send_count < SENDS_MAX);
-    struct send *s = &h->sends[h->send_count++];
-    *s = (struct send){
+    assert(h->send_count < PROBES_MAX);
+    struct probe *s = &h->sends[h->send_count++];
+    *s = (struct probe){
         thing, group, h->known[thing][group], NEVER, .sent = ++h->now, .answered = NEVER};
     return s;
 }
 
 /* A deletion that ended before this time must spare the message, whenever its group learns of it.
  */
-static int find_creation(struct history *h, const struct send *s)
+static int find_creation(struct edit_history *h, const struct probe *s)
 {
     if (h->has_wrong_clock && s->epoch != h->settled_epochs[s->group]) return s->known;
     int created = s->known;
@@ -119,7 +119,7 @@ static int find_creation(struct history *h, const struct send *s)
 
 /* Deleting a deleted topic changes nothing, so of several deletions in a row the first counts.
  * A creation that overlaps the last deletion may take effect after it. */
-static int find_first_deletion(struct history *h, int thing, int last)
+static int find_first_deletion(struct edit_history *h, int thing, int last)
 {
     int first = 0;
     EACH_CHANGE(h, c)
@@ -133,7 +133,7 @@ static int find_first_deletion(struct history *h, int thing, int last)
 
 /* Returns whether the leader that took the message still led, unaware of the deletion, when the
  * topic was created again. Without a common clock it cannot tell which came first. */
-static bool overlaps_creation(struct history *h, const struct send *s, int deleted)
+static bool overlaps_creation(struct edit_history *h, const struct probe *s, int deleted)
 {
     EACH_CHANGE(h, c)
     {
@@ -145,9 +145,9 @@ static bool overlaps_creation(struct history *h, const struct send *s, int delet
 }
 
 /* Returns whether the group may have taken a message after the deletion, without knowing of it. */
-static bool may_keep_queues(struct history *h, const struct send *old, int deleted)
+static bool may_keep_queues(struct edit_history *h, const struct probe *old, int deleted)
 {
-    for (const struct send *s = h->sends; s < h->sends + h->send_count; s++) {
+    for (const struct probe *s = h->sends; s < h->sends + h->send_count; s++) {
         if (s->thing == old->thing && s->group == old->group && s->known < deleted &&
             (s->answered > deleted || overlaps_creation(h, s, deleted)))
             return true;
@@ -155,10 +155,10 @@ static bool may_keep_queues(struct history *h, const struct send *old, int delet
     return h->has_wrong_clock;
 }
 
-void history_check_messages(struct history *h)
+void history_check_messages(struct edit_history *h)
 {
     for (int i = 0; i < h->send_count; i++) {
-        const struct send *s = &h->sends[i];
+        const struct probe *s = &h->sends[i];
         const char *topic = things[s->thing].name;
         if (s->acknowledged == NEVER) continue;
         bool is_required = !may_happen_after(h, s->thing, DELETE, find_creation(h, s));

@@ -6,9 +6,9 @@
 #define SKYLARK_TESTS_SIM_DEFINITIONS_HISTORY_H
 
 #include "sim/definitions/things.h"
-#include "sim/ledger.h"
+#include "sim/model/model.h"
 
-enum { GROUPS = 3, CHANGES_MAX = 2000, SENDS_MAX = 2000, NEVER = INT32_MAX };
+enum { CHANGES_MAX = 2000, PROBES_MAX = 2000, NEVER = INT32_MAX };
 
 struct change {
     int thing, group;
@@ -21,10 +21,10 @@ struct change {
     bool is_blind; /* It may have been made on a restored etcd that lacked an earlier change. */
     bool was_removed;       /* from etcd, by a restore */
     int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
-    int known[GROUPS];      /* as in struct send */
+    int known[GROUPS];      /* as in struct probe */
 };
 
-struct send {
+struct probe {
     int thing, group;
     int known;        /* The group had applied the topic's changes that ended before this time. */
     int acknowledged; /* or NEVER */
@@ -34,11 +34,11 @@ struct send {
     int32_t epoch;
 };
 
-struct history {
+struct edit_history {
     struct ledger *ledger;
     int now;
     struct change changes[CHANGES_MAX];
-    struct send sends[SENDS_MAX];
+    struct probe sends[PROBES_MAX];
     int change_count, send_count;
     int known[THINGS][GROUPS];
     bool may_fork[THINGS];   /* etcd may lack one of its changes. */
@@ -48,15 +48,15 @@ struct history {
     int changes_acknowledged, messages_required;
 };
 
-struct change *history_add_change(struct history *h, int thing, int group, enum action action);
-void history_acknowledge(struct history *h, struct change *c);
+struct change *history_add_change(struct edit_history *h, int thing, int group, enum action action);
+void history_acknowledge_change(struct edit_history *h, struct change *c);
 /* Checks the answer to a read that was sent at the time `sent`. Number 0: it does not exist. */
-void history_observe(struct history *h, int thing, int group, int sent, int number);
+void history_observe(struct edit_history *h, int thing, int group, int sent, int number);
 /* etcd has gone back to that time. */
-void history_note_restore(struct history *h, int snapshot);
+void history_note_restore(struct edit_history *h, int snapshot);
 
-struct send *history_add_send(struct history *h, int thing, int group);
+struct probe *history_add_send(struct edit_history *h, int thing, int group);
 /* Call it when `is_found` is set for all messages that the groups have. */
-void history_check_messages(struct history *h);
+void history_check_messages(struct edit_history *h);
 
 #endif

@@ -54,7 +54,7 @@ static const struct thing_kind user = {
 
 static const struct thing_kind first_entry = {ACL_ENTRY("fd00::")};
 static const struct thing_kind second_entry = {ACL_ENTRY("fd01::")};
-static const struct thing_kind retention = {SETTING("fileReservedTime")};
+static const struct thing_kind polling = {SETTING("popPollingSize")};
 static const struct thing_kind region = {SETTING("regionId")};
 
 /* The name of each bridge is also its kind. */
@@ -85,7 +85,7 @@ const struct thing things[THINGS] = {
     {"bob", &user},
     {"FirstGrant", &first_entry},
     {"SecondGrant", &second_entry},
-    {"fileReservedTime", &retention},
+    {"popPollingSize", &polling},
     {"regionId", &region},
     {"mirror", &mirror},
     {"rule", &rule},

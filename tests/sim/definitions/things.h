@@ -29,8 +29,8 @@ struct thing {
     const struct thing_kind *kind;
 };
 
-/* The topics that get messages come first. */
-enum { TOPICS = 4, THINGS = 16 };
+/* The topics that get messages come first, and the bridges last. */
+enum { TOPICS = 4, BRIDGES = 3, THINGS = 16 };
 extern const struct thing things[THINGS];
 
 #endif

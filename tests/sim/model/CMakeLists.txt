@@ -24,6 +24,14 @@ sim_workload(../mqtt/engine_hooks.c ../mqtt/run.c ../mqtt/schedule.c ../mqtt/sit
 
 # Servers
 sim_workload(cluster.c)
+sim_workload(side_producer.c users.c quotas.c)
+sim_workload(bucket.c bucket_audit.c tier.c backup.c USES fake_object_store backup
+  WRAPS store_tier_position)
+sim_workload(../storage/archive.c ../storage/clients.c ../storage/faults.c ../storage/history.c
+  ../storage/hooks.c WRAPS tier_is_blind backup_writer_status backup_is_garbage)
+sim_workload(../definitions/clients.c ../definitions/editor.c ../definitions/faults.c
+  ../definitions/history.c ../definitions/hooks.c ../definitions/requests.c ../definitions/things.c
+  WRAPS definitions_new definitions_free definition_new record_set_find_lost)
 
 # Clients
 sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c)

@@ -34,6 +34,10 @@ static void start(void *ctx)
                               .err = c->stream,
                               .done = on_ended,
                               .ctx = c};
+    if (c->model->root_signer) {
+        call.access_key = ROOT_USER;
+        call.secret_key = USER_PASSWORD;
+    }
     int argc = 0;
     for (char *word = strtok(c->words, " "); word; word = strtok(NULL, " "))
         c->argv[argc++] = word;

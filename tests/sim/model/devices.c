@@ -112,6 +112,7 @@ static void start(struct model *m, void *state)
     all->model = m;
     all->oracle.ledger = m->ledger;
     config_init(&all->config, CONFIG_PROXY);
+    replica_group_share_security(&all->config);
     for (int i = 0; i < GATEWAYS; i++) {
         struct gateway_options o = {.loop = sim_loop_new(sim_process_new(m->sim, gateway_ips[i])),
                                     .config = &all->config,
@@ -124,6 +125,10 @@ static void start(struct model *m, void *state)
     for (int i = 0; i < DEVICES; i++) {
         all->oracle.sessions[i].group = i == SHARER ? 0 : NO_GROUP;
         device_init(&all->each[i], i, &all->oracle, loop);
+        if (m->signer) {
+            all->each[i].user = SLICE(APPLICATION_USER);
+            all->each[i].password = SLICE(USER_PASSWORD);
+        }
         if (i < USED_DEVICES) device_set_mood(&all->each[i], DEVICE_CALM);
     }
     subscribe(all);

@@ -10,12 +10,19 @@ void library_check(struct model *m, struct sky_error *e)
 
 struct sky_client *library_open(struct model *m, struct loop *loop, const char *name, bool grpc)
 {
+    return library_open_as(m, loop, name, grpc, APPLICATION_USER);
+}
+
+struct sky_client *library_open_as(struct model *m, struct loop *loop, const char *name, bool grpc,
+                                   const char *user)
+{
     struct sky_client *client = NULL;
     struct sky_client_options *o = sky_client_options_new();
     library_check(m, grpc ? sky_client_options_set_endpoints(o, GROUP_PROXY)
                           : sky_client_options_set_name_servers(o, GROUP_NAMESRV));
     library_check(m, sky_client_options_set_address(o, CLIENT_IP));
     library_check(m, sky_client_options_set_instance(o, name));
+    if (m->signer) library_check(m, sky_client_options_set_credentials(o, user, USER_PASSWORD, NULL));
     /* Without faults no send may fail, so routes must be no older than the commands assume. */
     int64_t refresh_ms = m->has_faults ? (model_draw(m, 4) ? 3000 : 30000) : ROUTE_POLL_MS;
     library_check(m, sky_client_options_set_route_refresh_ms(o, refresh_ms));

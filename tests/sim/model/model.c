@@ -1,5 +1,6 @@
 #include "sim/model/model.h"
 
+#include "auth/signer.h"
 #include "os/process.h"
 
 #include <assert.h>
@@ -196,6 +197,8 @@ static void model_free(struct model *m)
     {
         free(a->state);
     }
+    signer_free(m->signer);
+    signer_free(m->root_signer);
     arena_done(&m->arena);
     free(m);
 }

@@ -25,6 +25,9 @@ enum {
     MEETING_MS = 5000,
 };
 
+#define ROOT_USER "root"
+#define APPLICATION_USER "application"
+#define USER_PASSWORD "the-first-password"
 #define CLIENT_IP "10.0.1.1"
 /* As the manual asks: more than the stock producer's poll interval plus its send timeout. */
 #define ROUTE_POLL_OPTION " --route-poll 5"
@@ -58,6 +61,7 @@ struct model {
     /* "broker-a" may be drained and switched off, and "broker-c" may start late or never. */
     struct replica_group *groups[GROUPS];
     struct replica_group_options group_options[GROUPS]; /* `configure` may change them. */
+    struct signer *signer, *root_signer; /* of applications and the operator; NULL without users */
     struct loop *tool_loop;
     struct sim_process *tool_process, *client_process;
     struct active_workload active[WORKLOADS_MAX];
@@ -68,6 +72,7 @@ struct model {
     bool is_sending;
     bool is_ending;        /* No fault begins. Consumers stay online, and accept every message. */
     bool is_drained;       /* "broker-a" */
+    bool blocks_drain;     /* "broker-a" has tiered messages, so its drain cannot end. */
     int64_t busy_until_ms; /* Producers send faster until then. */
     int64_t skipped_ms;    /* how far model_skip_time() has moved the wall clocks */
 
@@ -136,11 +141,18 @@ void command_run(struct model *m, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Takes `e`, which is a violation. */
 void library_check(struct model *m, struct sky_error *e);
 struct sky_client *library_open(struct model *m, struct loop *loop, const char *name, bool grpc);
+/* The user counts only if the run has users. */
+struct sky_client *library_open_as(struct model *m, struct loop *loop, const char *name, bool grpc,
+                                   const char *user);
 void library_shut_down(struct model *m, struct sky_client *client);
 
 /* consumers.c */
 /* May take a consumer offline for some seconds. */
 void consumers_disturb(struct model *m);
+
+/* ../definitions/editor.c */
+/* etcd is about to be wiped, and the groups to be restored. */
+void editor_note_lost_site(struct model *m);
 
 /* devices.c */
 /* Takes a message that a consumer has received from LEDGER_TOPIC. */

@@ -46,12 +46,13 @@ static void resize_topic(struct model *m, void *state)
 static bool can_drain(struct model *m, void *state)
 {
     (void)state;
-    return !m->is_drained;
+    return !m->is_drained && !m->blocks_drain;
 }
 
 static bool wants_to_cancel(struct model *m, void *state)
 {
-    return can_drain(m, state) && !model_draw(m, 3);
+    (void)state;
+    return !m->is_drained && !model_draw(m, 3);
 }
 
 static void cancel_drain(struct model *m, void *state)

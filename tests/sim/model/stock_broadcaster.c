@@ -63,6 +63,7 @@ static void send_heartbeat(struct stock_broadcaster *c, struct slice address, st
     bean_encode(&heartbeat_bean, &heartbeat, JSON_RAW, &body);
     struct link_request *request = must_zero(sizeof *request);
     request->done = on_heartbeat;
+    request->signer = c->model->signer;
     links_send(&c->links, address, request,
                (struct rpc_request){REQUEST_HEART_BEAT, .body = buf_slice(&body),
                                     .timeout_ms = TIMEOUT_MS});
@@ -131,6 +132,7 @@ static void read_queue(struct read_queue *queue, struct slice topic, int32_t id)
         request = (struct rpc_request){REQUEST_GET_MAX_OFFSET, &max_offset_kind, &end};
     request.timeout_ms = TIMEOUT_MS;
     queue->next_ms = INT64_MAX;
+    queue->request.signer = queue->owner->model->signer;
     links_send(&queue->owner->links, slice_text(queue->address), &queue->request, request);
 }
 

@@ -98,6 +98,7 @@ static void send_next(struct stock_producer *p)
                                  .default_topic = SLICE("TBW102"),
                                  .default_topic_queue_nums = 4,
                                  .queue_id = queue.id};
+    p->send.signer = p->model->signer;
     links_send(&p->links, address, &p->send,
                (struct rpc_request){.code = REQUEST_SEND_MESSAGE_V2,
                                     .kind = &send_v2_kind,

@@ -171,6 +171,8 @@ static void send_connect(void *ctx)
     struct mqtt_packet packet = {.type = MQTT_CONNECT, .properties.block = buf_slice(&properties)};
     packet.connect = (struct mqtt_connect){
         .client_id = slice_text(id),
+        .user_name = device->user,
+        .password = device->password,
         .clean_start = connection->has_clean_start,
         .keep_alive_s = connection->has_keep_alive,
     };

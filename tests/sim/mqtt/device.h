@@ -79,6 +79,7 @@ struct device {
     enum mqtt_version version;
     enum device_mood mood;
     int generation; /* Part of the client id. */
+    struct slice user, password; /* p is NULL: none */
     struct device_session session;
     struct device_connection connection;
     struct wire wires[WIRES];

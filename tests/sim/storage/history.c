@@ -13,12 +13,12 @@ const struct topic_rule topic_rules[TOPICS] = {
     [RECREATED] = {"Recreated", "", 72},
 };
 
-int64_t history_now_ms(const struct history *h)
+int64_t history_now_ms(const struct archive_history *h)
 {
     return h->start_ms + h->skipped_ms + sim_now_ms(h->ledger->sim);
 }
 
-int32_t history_add(struct history *h, enum topic_id topic)
+int32_t history_add_message(struct archive_history *h, enum topic_id topic)
 {
     if (h->last_id == MESSAGES_MAX - 1) return 0;
     h->last_id = ledger_add(h->ledger, MESSAGE_PLAIN);
@@ -26,13 +26,13 @@ int32_t history_add(struct history *h, enum topic_id topic)
     return h->last_id;
 }
 
-static void fail_at(struct history *h, const char *what, struct place at, int32_t id)
+static void fail_at(struct archive_history *h, const char *what, struct place at, int32_t id)
 {
     ledger_fail(h->ledger, "%s: message %d, %s queue %d offset %" PRId64, what, id,
                 topic_rules[at.topic].name, at.queue, at.offset);
 }
 
-void history_place(struct history *h, struct place at, int32_t id)
+void history_place(struct archive_history *h, struct place at, int32_t id)
 {
     struct queue_history *q = &h->topics[at.topic].queues[at.queue];
     struct sent_message *message = &h->messages[id];
@@ -49,7 +49,7 @@ void history_place(struct history *h, struct place at, int32_t id)
 }
 
 /* Returns an upper bound: a send without an answer may have been stored at any later time. */
-static int64_t count_newer_bytes(struct history *h, const struct sent_message *message)
+static int64_t count_newer_bytes(struct archive_history *h, const struct sent_message *message)
 {
     int64_t bytes = 0;
     for (int32_t id = 1; id <= h->last_id; id++) {
@@ -61,7 +61,7 @@ static int64_t count_newer_bytes(struct history *h, const struct sent_message *m
     return bytes;
 }
 
-static bool may_have_expired(struct history *h, enum topic_id topic, int32_t id)
+static bool may_have_expired(struct archive_history *h, enum topic_id topic, int32_t id)
 {
     const struct topic_rule *rule = &topic_rules[topic];
     int64_t age_ms = history_now_ms(h) - (id ? h->messages[id].sent_ms : h->start_ms);
@@ -69,7 +69,7 @@ static bool may_have_expired(struct history *h, enum topic_id topic, int32_t id)
     return rule->bytes && (!id || count_newer_bytes(h, &h->messages[id]) >= rule->bytes);
 }
 
-void history_skip(struct history *h, struct place at, int64_t end)
+void history_skip(struct archive_history *h, struct place at, int64_t end)
 {
     const struct queue_history *q = &h->topics[at.topic].queues[at.queue];
     for (; at.offset < end && at.offset < MESSAGES_MAX; at.offset++) {
@@ -78,12 +78,12 @@ void history_skip(struct history *h, struct place at, int64_t end)
     }
 }
 
-void history_delete_topic(struct history *h, enum topic_id topic)
+void history_delete_topic(struct archive_history *h, enum topic_id topic)
 {
     h->topics[topic] = (struct topic_history){.generation = h->topics[topic].generation + 1};
 }
 
-static int roll_back_queue(struct history *h, struct queue_history *q, int64_t time_ms)
+static int roll_back_queue(struct archive_history *h, struct queue_history *q, int64_t time_ms)
 {
     int remaining = 0;
     for (; q->end; q->end--) {
@@ -97,7 +97,7 @@ static int roll_back_queue(struct history *h, struct queue_history *q, int64_t t
     return remaining;
 }
 
-int history_roll_back(struct history *h, int64_t time_ms)
+int history_roll_back(struct archive_history *h, int64_t time_ms)
 {
     int remaining = 0;
     for (enum topic_id topic = 0; topic < TOPICS; topic++) {

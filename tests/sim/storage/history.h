@@ -41,7 +41,7 @@ struct topic_history {
     struct queue_history queues[QUEUES];
 };
 
-struct history {
+struct archive_history {
     struct ledger *ledger;
     int64_t start_ms, skipped_ms;
     int32_t last_id;
@@ -55,15 +55,15 @@ struct place {
     int64_t offset;
 };
 
-int64_t history_now_ms(const struct history *h);
+int64_t history_now_ms(const struct archive_history *h);
 /* Returns the id of a new message, or 0 if the history is full. */
-int32_t history_add(struct history *h, enum topic_id topic);
+int32_t history_add_message(struct archive_history *h, enum topic_id topic);
 /* Records that an acknowledgement or a pull has shown the message there. */
-void history_place(struct history *h, struct place at, int32_t id);
+void history_place(struct archive_history *h, struct place at, int32_t id);
 /* Checks that the offsets from `at` to `end` may have expired. */
-void history_skip(struct history *h, struct place at, int64_t end);
-void history_delete_topic(struct history *h, enum topic_id topic);
+void history_skip(struct archive_history *h, struct place at, int64_t end);
+void history_delete_topic(struct archive_history *h, enum topic_id topic);
 /* Forgets what was learned from that time on. Returns how many messages remain. */
-int history_roll_back(struct history *h, int64_t time_ms);
+int history_roll_back(struct archive_history *h, int64_t time_ms);
 
 #endif

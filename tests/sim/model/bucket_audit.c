@@ -1,16 +1,17 @@
-/* bucket.c: reads the bucket from outside of the brokers: restores, missing and leaked objects. */
+/* bucket_audit.c: reads the bucket from outside: restores, missing and leaked objects. */
 #include "backup/backup.h"
-#include "sim/storage/model.h"
+#include "sim/model/bucket.h"
 
 #include <stdio.h>
 
 #define CLUSTER "DefaultCluster"
 
-enum { STEP_MS = 5000, SETTLE_MS = 400000, POINT_EXPIRY_MS = 61000, PROBLEM_BYTES = 300 };
+enum { PROBLEM_BYTES = 300 };
 
 /* One operation, on a link without faults. */
 struct visit {
-    struct model *model;
+    struct bucket *bucket;
+    char broker_name[sizeof GROUP_BROKER_NAME];
     struct fake_bucket_link link;
     struct seal_keys keys;
     struct backup_source source;
@@ -44,7 +45,7 @@ static void await_step(struct visit *v, err_t e)
 {
     if (e) end_step(v, e);
     while (!v->is_done)
-        sim_run_until(v->model->sim, is_done, v, STEP_MS);
+        sim_run_until(v->bucket->model->sim, is_done, v, STEP_MS);
     v->is_done = false;
 }
 
@@ -55,21 +56,22 @@ static bool note_read(void *visit, const struct object_call *call)
     return true;
 }
 
-static void begin_visit(struct visit *v, struct model *m, struct host *h)
+static void begin_visit(struct visit *v, struct bucket *b, struct host *h)
 {
-    *v = (struct visit){m, {m->bucket, .admits = note_read, .ctx = v}};
+    *v = (struct visit){b, GROUP_BROKER_NAME, {b->objects, .admits = note_read, .ctx = v}};
+    v->broker_name[strlen(v->broker_name) - 1] = (char)('a' + h->group->index);
     v->source = (struct backup_source){.fs = sim_fs_disk(h->disk),
-                                       .tasks = m->world->admin.tasks,
+                                       .tasks = &b->model->tool_loop->tasks,
                                        .objects = fake_bucket_options(&v->link),
                                        .keys = &v->keys,
                                        .cluster = CLUSTER,
-                                       .broker_name = GROUP_BROKER_NAME};
-    if (m->has_backup) err_drop(seal_keys_parse(SLICE(KEY_TEXT), &v->keys), "all reads fail");
+                                       .broker_name = v->broker_name};
+    if (b->has_backup) err_drop(seal_keys_parse(SLICE(KEY_TEXT), &v->keys), "all reads fail");
 }
 
 static void end_visit(struct visit *v)
 {
-    if (v->problem[0]) ledger_fail(v->model->ledger, "%s", v->problem);
+    if (v->problem[0]) ledger_fail(v->bucket->model->ledger, "%s", v->problem);
     buf_done(&v->read_keys);
 }
 
@@ -82,14 +84,14 @@ static void on_restored(void *visit, err_t e, int64_t lineage, const struct back
     end_step(visit, e);
 }
 
-void bucket_restore(struct model *m, struct host *h)
+void bucket_restore(struct bucket *b, struct host *h)
 {
     struct visit v;
-    begin_visit(&v, m, h);
+    begin_visit(&v, b, h);
     struct restore_options options = {.source = v.source,
                                       .root = GROUP_ROOT,
                                       .takes_over = true,
-                                      .seed = random_u64(sim_random(m->sim)),
+                                      .seed = random_u64(sim_random(b->model->sim)),
                                       .done = on_restored,
                                       .ctx = &v};
     await_step(&v, backup_restore(&options));
@@ -101,8 +103,11 @@ void bucket_restore(struct model *m, struct host *h)
 static void on_listed(void *visit, err_t e, const struct backup_lineage *lineages, size_t count)
 {
     struct visit *v = visit;
-    if (count > 1) note_problem(v, "leak", "the backup has a second lineage");
-    if (count) v->lineage = lineages[0].id;
+    for (size_t i = 0; i < count; i++) {
+        if (!strstr(lineages[i].prefix, v->broker_name)) continue;
+        if (v->lineage) note_problem(v, "leak", "the backup has a second lineage");
+        v->lineage = lineages[i].id;
+    }
     end_step(v, e);
 }
 
@@ -132,7 +137,7 @@ static void read_tier(struct visit *v, struct tier_position position)
                                  .keys = &v->keys,
                                  .tasks = v->source.tasks,
                                  .cluster = CLUSTER,
-                                 .broker_name = GROUP_BROKER_NAME,
+                                 .broker_name = v->broker_name,
                                  .position = position,
                                  .verifies = true,
                                  .done = on_walked};
@@ -142,10 +147,10 @@ static void read_tier(struct visit *v, struct tier_position position)
     buf_done(&v->walk.manifest);
 }
 
-void bucket_check_points(struct model *m)
+void bucket_check_points(struct bucket *b, struct replica_group *g)
 {
     struct visit v;
-    begin_visit(&v, m, m->leader);
+    begin_visit(&v, b, g->hosts);
     read_backup(&v);
     end_visit(&v);
 }
@@ -153,19 +158,19 @@ void bucket_check_points(struct model *m)
 /* --- leaks --- */
 
 /* The closing of a lineage stays for good (T5). */
-static const char *next_key(const struct model *m, size_t *index)
+static const char *next_key(const struct visit *v, size_t *index)
 {
     for (;;) {
-        const char *key = fake_bucket_key(m->bucket, "", (*index)++);
-        if (!key || !strstr(key, "/manifests/closed")) return key;
+        const char *key = fake_bucket_key(v->bucket->objects, "", (*index)++);
+        if (!key || (strstr(key, v->broker_name) && !strstr(key, "/manifests/closed"))) return key;
     }
 }
 
-static void compare_objects(struct visit *v)
+static void compare_objects(struct visit *v, const struct host *leader)
 {
-    struct model *m = v->model;
+    struct bucket *b = v->bucket;
     const char *key, *manifest = NULL;
-    for (size_t i = 0; (key = next_key(m, &i));) {
+    for (size_t i = 0; (key = next_key(v, &i));) {
         if (!strstr(key, "/manifests/")) continue;
         if (manifest) {
             note_problem(v, "leak: more than one manifest", manifest);
@@ -173,27 +178,22 @@ static void compare_objects(struct visit *v)
         }
         manifest = key;
     }
-    read_tier(v, m->positions[m->leader->index]);
-    if (m->has_backup) read_backup(v);
-    for (size_t i = 0; !v->problem[0] && (key = next_key(m, &i));) {
+    read_tier(v, b->positions[leader->group->index][leader->index]);
+    if (b->has_backup) read_backup(v);
+    for (size_t i = 0; !v->problem[0] && (key = next_key(v, &i));) {
         if (!memmem(v->read_keys.p, v->read_keys.n, key, strlen(key) + 1))
             note_problem(v, "leak", key);
     }
 }
 
-/* The leader deletes meanwhile, so only a problem that lasts is a violation. */
-void bucket_check_exact(struct model *m)
+bool bucket_is_exact(struct bucket *b, struct host *leader, bool report)
 {
-    struct visit v = {m};
-    for (int ms = 0; ms < SETTLE_MS && !ledger_violation(m->ledger); ms += STEP_MS) {
-        buf_done(&v.read_keys);
-        skip_time(m, POINT_EXPIRY_MS);
-        sim_run_for(m->sim, STEP_MS);
-        fake_bucket_settle(m->bucket);
-        find_leader(m);
-        begin_visit(&v, m, m->leader);
-        compare_objects(&v);
-        if (!v.problem[0]) break;
-    }
+    struct visit v;
+    fake_bucket_settle(b->objects);
+    begin_visit(&v, b, leader);
+    compare_objects(&v, leader);
+    bool is_exact = !v.problem[0];
+    if (!report) v.problem[0] = 0;
     end_visit(&v);
+    return is_exact;
 }
