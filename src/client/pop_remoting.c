@@ -19,6 +19,7 @@ struct asking {
     struct sky_client *client;
     char *group, *topic, *broker;
     struct receipt_handle handle;
+    bool has_born_time;
     union {
         pop_assigned *assigned;
         pop_received *received;
@@ -112,8 +113,24 @@ static err_t take_message(const struct asking *a, const struct pop_reply_header 
     return NULL;
 }
 
+/* A broker whose clock is ahead would refuse every pop, with the code of an empty queue. */
+static void note_expired_pop(const struct asking *a, struct slice remark)
+{
+    struct slice expired = SLICE("timeout too much");
+    if (!remark.n || !memmem(remark.p, remark.n, expired.p, expired.n)) return;
+    /* A broker that takes a born time of 0 literally gets the real one again. */
+    a->client->clock_is_behind = a->has_born_time;
+}
+
+/* With 0, a broker counts from the arrival. It then cannot drop a request that was held up on its way. */
+static int64_t born_time(const struct sky_client *c)
+{
+    return c->clock_is_behind ? 0 : tasks_wall_ms(c->tasks);
+}
+
 static struct sky_error *read_popped(const struct asking *a, const struct frame *f, struct sky_messages *into)
 {
+    if (f->code == RESPONSE_POLLING_TIMEOUT) note_expired_pop(a, f->remark);
     if (f->code == RESPONSE_POLLING_TIMEOUT || f->code == RESPONSE_PULL_NOT_FOUND) return NULL;
     if (f->code != RESPONSE_SUCCESS) return error_of_reply(f);
     struct pop_reply_header h;
@@ -148,7 +165,7 @@ static void receive(struct member *m, const struct pop_query *q, pop_received *d
                            .max_msg_nums = q->max_messages < POP_MESSAGES_MAX ? q->max_messages : POP_MESSAGES_MAX,
                            .invisible_time = q->invisible_ms,
                            .poll_time = q->wait_ms,
-                           .born_time = tasks_wall_ms(m->client->tasks),
+                           .born_time = born_time(m->client),
                            .init_mode = q->from_first ? INIT_MIN : INIT_MAX,
                            .exp_type = s->type,
                            .exp = s->expression,
@@ -156,7 +173,8 @@ static void receive(struct member *m, const struct pop_query *q, pop_received *d
                            .bname = slice_text(q->broker)};
     header_set(&h, pop, order);
     /* Brokers refuse a pop that is 500 ms past bornTime + pollTime by their own clock. This one is good until we give it up. */
-    if (!q->wait_ms) h.born_time += m->client->options.request_timeout_ms;
+    if (!q->wait_ms && h.born_time) h.born_time += m->client->options.request_timeout_ms;
+    a->has_born_time = h.born_time;
     a->received = done;
     ask(a, (struct rpc_request){.code = REQUEST_POP_MESSAGE, .kind = &pop_kind, .header = &h, .done = on_popped}, q->wait_ms);
 }
@@ -169,7 +187,7 @@ static void wait_for_messages(struct member *m, const struct pop_query *q, pop_d
                                     .topic = s->topic,
                                     .queue_id = q->queue_id,
                                     .poll_time = q->wait_ms,
-                                    .born_time = tasks_wall_ms(m->client->tasks),
+                                    .born_time = born_time(m->client),
                                     .exp_type = s->type,
                                     .exp = s->expression,
                                     .order = q->ordered,

@@ -135,6 +135,7 @@ struct sky_client {
     struct list members;
     struct timer heartbeat;
     struct rpc_service service;  /* of requests that brokers make */
+    bool clock_is_behind;        /* A broker has refused a pop as expired, although it was not. */
     bool leaving;                /* it ends when its members have */
     bool ending;                 /* nothing new is begun */
 };

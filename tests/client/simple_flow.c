@@ -84,6 +84,24 @@ TEST(simple, what_is_acknowledged_comes_once_and_other_tags_never)
     end(&s);
 }
 
+TEST(simple, receives_from_brokers_whose_clocks_are_a_minute_ahead)
+{
+    struct scene s = {.w = world_start(1), .how = sky_simple_consumer_options_new("takers")};
+    struct sim_process *process = sim_process_new(s.w->sim, "10.0.7.1");
+    struct sky_client_options *o = sky_client_options_new();
+    sim_process_set_clock(process, -60000);
+    SKY_OKAY(sky_client_options_set_name_servers(o, s.w->name_servers));
+    SKY_OKAY(sky_client_options_set_address(o, "10.0.7.1"));
+    SKY_OKAY(client_open_on(o, sim_loop_new(process), 7, &s.client));
+    sky_client_options_free(o);
+    SKY_OKAY(sky_simple_consumer_options_set_start(s.how, SKY_START_FIRST));
+    world_send(s.w, 0, 20, NULL);
+    begin(&s, NULL);
+    drain(&s);
+    world_each(s.w, 0, 20, 1);
+    end(&s);
+}
+
 TEST(simple, what_is_not_acknowledged_comes_again_under_its_own_topic)
 {
     struct scene s = scene(2);

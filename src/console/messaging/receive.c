@@ -346,11 +346,10 @@ static void on_popped(struct link_request *request, err_t e, const struct frame 
         note_empty_pop(source, reply);
 }
 
-/* Brokers refuse a pop that is 500 ms past its born time by their own clock. */
+/* The born time stays 0: a broker whose clock is ahead would refuse every pop that has one. */
 static void pop(struct source *source)
 {
     struct pop_header header = pop_header_of(source);
-    header.born_time = tasks_wall_ms(tasks_of(source->receive)) + REQUEST_TIMEOUT_MS;
     source->state = SOURCE_POPPING;
     source->receive->popping = source;
     send_request(source, (struct rpc_request){REQUEST_POP_MESSAGE, &pop_kind, &header}, on_popped);
