@@ -39,5 +39,6 @@ sim_workload(devices.c ../mqtt/device.c ../mqtt/device_flows.c ../mqtt/oracle.c
   ../mqtt/oracle_records.c ../mqtt/wire.c USES mqtt_gateway)
 
 # Operators
+sim_workload(replicas.c)
 sim_workload(resizing.c WRAPS cut_backlog_ask layout_check_send backlog_measure
   handle_move_messages handle_mqtt_copy handle_mqtt_hand_over handle_broadcast_consumers)

@@ -125,6 +125,14 @@ static void note_failovers(struct model *m, void *state)
     }
 }
 
+static void note_replaced_value(struct model *m, void *state, struct send *s,
+                                struct sky_message *message)
+{
+    (void)state;
+    (void)message;
+    if (s->topic == TOPIC_COMPACTED && s->previous) model_use(m, "compaction", s);
+}
+
 static void settle(struct model *m, void *state)
 {
     (void)state;
@@ -155,6 +163,7 @@ const struct workload cluster_workload = {
     .step = note_failovers,
     .settle = settle,
     .check = count_totals,
+    .on_send = note_replaced_value,
     .operations = (const struct operation[]){{"idle", stay_idle, .most_faults = 4}, {0}},
     .events = NAMES("sends acknowledged", "simulated seconds"),
     .features = NAMES("failover"),

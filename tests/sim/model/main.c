@@ -241,6 +241,15 @@ static bool run_preset(struct run_options run, int count, char **words)
     return true;
 }
 
+static bool is_bug(const char *name)
+{
+    for (const struct workload *const *w = workloads; *w; w++)
+        for (const struct planted_bug *bug = (*w)->bugs; bug && bug->name; bug++)
+            if (!strcmp(bug->name, name)) return true;
+    fprintf(stderr, "no planted bug is named \"%s\"\n", name);
+    return false;
+}
+
 static bool parse_options(int argc, char **argv, struct run_options *run)
 {
     static const struct option options[] = {{"jobs", required_argument, NULL, 'j'},
@@ -259,6 +268,7 @@ static bool parse_options(int argc, char **argv, struct run_options *run)
         default: return false;
         }
     }
+    if (run->bug && !is_bug(run->bug)) return false;
     return optind < argc && jobs >= 1 && jobs <= JOBS_MAX;
 }
 

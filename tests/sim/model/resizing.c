@@ -13,7 +13,14 @@ enum { RETURN_MS = 3000, CANCEL_MS = 8000, MOVES_PER_FAULT = 12 };
 
 struct resizing {
     bool is_grown;
+    const char *feature; /* of the command that runs and must succeed, or NULL */
 };
+
+static void note_use(struct model *m, void *state)
+{
+    const struct resizing *r = state;
+    if (r->feature) model_use(m, r->feature, NULL);
+}
 
 static bool can_add_group(struct model *m, void *state)
 {
@@ -33,6 +40,7 @@ static void add_group(struct model *m, void *state)
 static void resize_topic(struct model *m, void *state)
 {
     struct resizing *r = state;
+    r->feature = "resize";
     if (r->is_grown)
         command_run(m, "topic resize Fifo --queues 3 --yes" ROUTE_POLL_OPTION);
     else
@@ -40,7 +48,7 @@ static void resize_topic(struct model *m, void *state)
             m, "topic resize Fifo --queues 8 --brokers %sbroker-b%s --yes" ROUTE_POLL_OPTION,
             m->is_drained ? "" : "broker-a,", m->groups[2]->is_switched_off ? "" : ",broker-c");
     r->is_grown = !r->is_grown;
-    model_use(m, "resize", NULL);
+    r->feature = NULL;
 }
 
 static bool can_drain(struct model *m, void *state)
@@ -66,10 +74,11 @@ static void cancel_drain(struct model *m, void *state)
 
 static void drain_group(struct model *m, void *state)
 {
-    (void)state;
+    struct resizing *r = state;
+    r->feature = "drain";
     command_run(m, DRAIN);
+    r->feature = NULL;
     m->is_drained = true;
-    model_use(m, "drain", NULL);
 }
 
 static bool can_remove(struct model *m, void *state)
@@ -171,6 +180,7 @@ const struct workload resizing_workload = {
     .name = "resizing",
     .percent = 70,
     .state_bytes = sizeof(struct resizing),
+    .step = note_use,
     .operations = operations,
     .bugs = bugs,
     .events = NAMES("drains cancelled", "faults in a move"),
