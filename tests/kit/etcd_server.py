@@ -109,7 +109,7 @@ class Etcd:
             command = self.control_command("get", "health", "--command-timeout=500ms")
             return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
-        skylark.wait_for("etcd", is_serving, seconds=60, every=0.1)
+        skylark.wait_for("etcd", is_serving, skylark.PATIENCE_S, every=0.1)
 
     def kill(self):
         for member in self.members:

@@ -3,13 +3,12 @@
 import os
 import pathlib
 
-from kit import servers, skylark
+from kit import java_server, skylark
 from kit.node import run
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CLUSTER = ROOT / "tests/reference/cluster"
 MQADMIN = ROOT / "tests/kit/WarmMqadmin.java"
-BROKER = "org.apache.rocketmq.broker.BrokerStartup"
 
 
 def fetch_jars():
@@ -23,15 +22,18 @@ def java(directory, *arguments):
     return [str(word) for word in (CLUSTER, "java", f"-Duser.home={directory}", *arguments)]
 
 
-def start(directory, store, settings, options=("-Xmx512m",), main=BROKER):
-    """Returns the process, with its `address`. The replication port is on all addresses."""
+def start(directory, store, settings, options=("-Xmx512m",), main=java_server.BROKER):
+    """Returns the process, with its `address`, once the name servers in `settings` know it.
+
+    The replication port is on all addresses.
+    """
     (directory / "conf").mkdir(parents=True)
     port = skylark.free_ports(1, together=4)[0] + 2
     own = [f"bindAddress={skylark.HOST}", f"brokerIP2={skylark.HOST}", f"storePathRootDir={store}"]
     conf = skylark.broker_conf(directory, port, [*own, *settings])
-    command = java(directory, *options, main, "-c", conf)
-    process = skylark.Process(command, [], directory / "out", {"ROCKETMQ_HOME": str(directory)})
+    process = java_server.JavaServer(directory, *options, main, "-c", conf).start()
     process.address = f"{skylark.HOST}:{port}"
-    process.start_unwatched()
-    servers.wait_for_output(process, "boot success", seconds=180)
+    for key, _, value in (setting.partition("=") for setting in settings):
+        for namesrv in value.split(";") if key == "namesrvAddr" else ():
+            java_server.wait_for_route(namesrv, port)
     return process

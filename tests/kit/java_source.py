@@ -1,13 +1,9 @@
 """A cluster of Apache RocketMQ 4.9 or 5.5, name server included, as the source of a migration."""
 
-import os
-
-from kit import java_4, java_broker, servers, skylark
+from kit import java_4, java_broker, java_server, servers, skylark
 from kit.cluster_client import ClusterClient
 
-OPENED_PACKAGES = "java.nio", "jdk.internal.ref", "sun.nio.ch", "java.lang"
-JVM = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in OPENED_PACKAGES]
-JVM += ["-Xmx768m", "-XX:+UseSerialGC", "-XX:MaxDirectMemorySize=1g"]
+JVM = ["-Xmx768m", "-XX:+UseSerialGC", "-XX:MaxDirectMemorySize=1g"]
 JVM += ["-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99"]
 # Small files, and no refusals on a busy machine.
 BROKER_SETTINGS = [
@@ -33,12 +29,12 @@ class JavaSource(ClusterClient):
         self.directory, self.options = directory, options
         self.files, self.brokers = files or {}, sorted(brokers)
         self.has_timers = all(TIMERS in settings for settings in brokers.values())
-        self.jars = java_4.JARS if version == 4 else f"{os.environ['REF_DIR']}/lib"
-        names = self.launch("namesrv", "namesrv.NamesrvStartup", [f"listenPort={port}"])
+        self.jars = java_4.JARS if version == 4 else java_server.JARS
+        names = self.launch("namesrv", java_server.NAMESRV, [f"listenPort={port}"])
         processes = [names, *(self.launch_broker(name, brokers[name]) for name in brokers)]
         for process in processes:
-            servers.wait_for_output(process, "boot success", seconds=240)
-        skylark.wait_for("the brokers' registration", self.is_registered, 120, 0.2)
+            servers.wait_for_output(process, "boot success", java_server.START_S)
+        skylark.wait_for("the brokers' registration", self.is_registered, skylark.PATIENCE_S, 0.2)
 
     def is_registered(self):
         """Each broker has a topic that is named after it."""
@@ -49,23 +45,12 @@ class JavaSource(ClusterClient):
         (home / "conf").mkdir(parents=True)
         for file, text in self.files.items():
             (home / "conf" / file).write_text(text)
-        for role in "broker", "namesrv":
-            (home / f"conf/logback_{role}.xml").write_text("<configuration/>")
         conf = home / "server.conf"
         conf.write_text("\n".join([f"bindAddress={skylark.HOST}", *settings, ""]))
         # Only the scan of the timer wheel, each second, repays the optimizing compiler.
         quick = [] if TIMERS in settings else ["-XX:TieredStopAtLevel=1"]
-        command = [
-            "java",
-            *JVM,
-            *quick,
-            *self.options,
-            f"-Duser.home={home}",
-            "-cp",
-            f"{self.jars}/*",
-        ]
-        command += [f"org.apache.rocketmq.{main_class}", "-c", conf]
-        process = skylark.Process(command, [], home / "out", {"ROCKETMQ_HOME": str(home)})
+        arguments = *JVM, *quick, *self.options, main_class, "-c", conf
+        process = java_server.JavaServer(home, *arguments, jars=self.jars)
         process.start_unwatched()
         return process
 
@@ -77,7 +62,7 @@ class JavaSource(ClusterClient):
         given = [setting.replace("{port}", str(first + 4)) for setting in settings]
         if TIMERS not in given:
             given.append("timerWheelEnable=false")
-        return self.launch(name, "broker.BrokerStartup", [*own, *BROKER_SETTINGS, *given])
+        return self.launch(name, java_server.BROKER, [*own, *BROKER_SETTINGS, *given])
 
 
 def fetch_jars():

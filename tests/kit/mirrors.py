@@ -1,11 +1,10 @@
 """The commands of a mirror, and checks of what a mirror has copied."""
 
 import collections
-import os
 
 from kit import skylark
 
-PATIENCE_S = int(os.environ.get("PATIENCE_S", "90"))
+PATIENCE_S = skylark.PATIENCE_S
 MARK_PREFIX = "SKYLARK_MIRROR"
 # What docs/how-to/migrate-with-a-mirror.md asks for at the source.
 SOURCE_RIGHTS = [

@@ -10,7 +10,7 @@ import re
 import shutil
 import time
 
-from kit import remoting, servers, skylark
+from kit import java_server, remoting, servers, skylark
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 REF_DIR = os.environ.get("REF_DIR") or str(TESTS.parent / "build/reference")
@@ -45,26 +45,26 @@ class Broker:
         self.address = f"127.0.0.1:{self.port}"
         self.home = directory / f"broker-{self.port}"
         (self.home / "conf").mkdir(parents=True)
-        (self.home / "conf/logback_broker.xml").write_text("<configuration/>\n")  # for 4.9
         self.ref_dir, self.process = str(ref_dir), None
         self.user = None  # The kit.security.User who signs the requests of call().
 
     def start(self, keys):
         conf = self.home / "broker.conf"
         own = [f"listenPort={self.port}", f"storePathRootDir={self.home}/store"]
+        log = self.home / f"run-{len(list(self.home.glob('run-*')))}.log"
+        arguments = "-c", conf, "-n", self.namesrv
         if self.binary:
             own.append("haSyncMetadataInterval=200")
-            command = [self.binary, "broker"]
+            env = {"ROCKETMQ_HOME": str(self.home)}
+            self.process = skylark.Process([self.binary, "broker", *arguments], [], log, env)
         else:
             own.append(f"haListenPort={self.port + 1}")
-            command = [TESTS / "reference/cluster", "java", f"-Duser.home={self.home}", "-Xmx512m"]
-            command += ["-XX:TieredStopAtLevel=1", "org.apache.rocketmq.broker.BrokerStartup"]
+            java = "-Xmx512m", "-XX:TieredStopAtLevel=1", java_server.BROKER, *arguments
+            jars = f"{self.ref_dir}/lib"
+            self.process = java_server.JavaServer(self.home, *java, log=log, jars=jars)
         conf.write_text("\n".join([*COMMON, *own, *self.keys, *keys, ""]))
-        log = self.home / f"run-{len(list(self.home.glob('run-*')))}.log"
-        env = {"REF_DIR": self.ref_dir, "ROCKETMQ_HOME": str(self.home)}
-        self.process = skylark.Process([*command, "-c", conf, "-n", self.namesrv], [], log, env)
         self.process.start_unwatched()
-        servers.wait_for_output(self.process, "boot success", 180)
+        servers.wait_for_output(self.process, "boot success", skylark.PATIENCE_S)
         return self
 
     def stop(self):

@@ -63,7 +63,7 @@ class Server(Endpoint):
     region = "us-east-1"
 
     def start(self) -> None:
-        self.process.start(seconds=90)
+        self.process.start(skylark.PATIENCE_S)
         skylark.wait_for("S3", lambda: self.request("PUT", "")[0] in (200, 409), 90, every=0.1)
 
     def kill(self) -> None:

@@ -13,7 +13,9 @@ import time
 from kit import exits
 
 HOST = "127.0.0.1"
-PATIENCE_S = int(os.environ.get("PATIENCE_S", "240"))   # the limit of a wait for something that must happen, even in a cold JVM on a busy machine
+# The limit of waits for JVMs and other foreign programs. The default of wait_for() is shorter, so that a server's periodic scan cannot stand in
+# for a reaction that must be prompt.
+PATIENCE_S = int(os.environ.get("PATIENCE_S", "240"))
 
 
 def is_free(port):
@@ -55,7 +57,7 @@ def free_ports(count, together=1):
     return found
 
 
-def wait_for(what, condition, seconds=PATIENCE_S, every=0.01):
+def wait_for(what, condition, seconds=30, every=0.01):
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end:
@@ -96,7 +98,7 @@ class Process:
         if self not in started:
             started.append(self)
 
-    def start(self, seconds=PATIENCE_S):
+    def start(self, seconds=30):
         self.start_unwatched()
         try:
             for port in self.ports:

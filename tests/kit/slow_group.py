@@ -5,7 +5,7 @@ import os
 import pathlib
 import subprocess
 
-from kit import skylark
+from kit import java_client, skylark
 from kit.node import run
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
@@ -22,7 +22,12 @@ class SlowGroup:
         command = [CLUSTER, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m"]
         command += [f"-Duser.home={directory}"]
         command += ["-Drocketmq.client.rebalance.waitInterval=1000"] if hurried else []
-        command += [TESTS / "interop/scaling/SlowGroup.java", namesrv, TOPIC, GROUP]
+        command += [
+            *java_client.program(TESTS / "interop/scaling/SlowGroup.java"),
+            namesrv,
+            TOPIC,
+            GROUP,
+        ]
         command += [client_rebalance, work_ms, 1000 if hurried else 30000]
         self.log = directory / "java.log"
         with self.log.open("w") as log:
@@ -53,7 +58,7 @@ class SlowGroup:
             return condition(states[0])
 
         try:
-            skylark.wait_for(what, is_fulfilled, seconds=120, every=0.1)
+            skylark.wait_for(what, is_fulfilled, skylark.PATIENCE_S, every=0.1)
         except TimeoutError as error:
             raise TimeoutError(f"{error}; the last state was {states[0]}") from None
         return states[0]

@@ -22,7 +22,7 @@ import pathlib
 import subprocess
 import threading
 
-from kit import libskylark, skylark
+from kit import java_client, libskylark, skylark
 from kit.node import run
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
@@ -30,7 +30,7 @@ SOURCES = TESTS / "interop/subscribers"
 CLUSTER = TESTS / "reference/cluster"
 REF_DIR = pathlib.Path(os.environ.setdefault("REF_DIR", str(TESTS.parent / "build/reference")))
 QUICK_JVM = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g"
-PATIENCE_S = int(os.environ.get("PATIENCE_S", "240"))
+PATIENCE_S = skylark.PATIENCE_S
 
 KINDS = {
     "java": ["push", "orderly", "pull", "assigned", "pop", "grpc_push", "grpc_simple"],
@@ -67,7 +67,12 @@ def build(library, binary, directory):
             "-Drocketmq.client.rebalance.waitInterval=3000",
             "-Dcom.rocketmq.remoting.client.connect.timeout=30000",
         ]
-        return ["java", *QUICK_JVM, *properties, "-cp", fetch_jars(), SOURCES / "Subscribers.java"]
+        return [
+            "java",
+            *QUICK_JVM,
+            *properties,
+            *java_client.program(SOURCES / "Subscribers.java", fetch_jars()),
+        ]
     module = TESTS / "interop" / {"go": "remoting/go", "gosdk": "grpc/go"}[library]
     run("go", "build", "-buildvcs=false", "-o", program, "./subscribers", cwd=module)
     return [program]

@@ -5,7 +5,7 @@ import pathlib
 import re
 import shutil
 
-from kit import pair, replica_group, servers, skylark, suite
+from kit import java_server, pair, replica_group, servers, suite
 from kit.remoting import topic_fields
 from limits.bridges import define, start_source
 from limits.harness import (
@@ -73,29 +73,10 @@ def a_registration_in_parts_leaves_a_wiped_permission(site):
 def a_java_name_server_takes_a_registration_in_parts(binary, directory):
     if not shutil.which("java") or not list(pathlib.Path(pair.REF_DIR).glob("lib/*namesrv*")):
         raise suite.Skip("Java or the jars of Apache RocketMQ are missing")
-    [port], conf = skylark.free_ports(1), directory / "namesrv.conf"
-    conf.write_text(
-        f"listenPort={port}\nbindAddress={skylark.HOST}\ndeleteTopicWithBrokerRegistration=true\n"
-    )
-    command = [
-        "java",
-        f"-Duser.home={directory}",
-        "-XX:TieredStopAtLevel=1",
-        "-cp",
-        f"{pair.REF_DIR}/lib/*",
-    ]
-    command += ["org.apache.rocketmq.namesrv.NamesrvStartup", "-c", conf]
-    skylark.Process(
-        command, [port], directory / "java.log", {"ROCKETMQ_HOME": str(directory)}
-    ).start(PATIENCE_S)
-    broker = servers.start(
-        binary,
-        directory,
-        "broker",
-        f"namesrvAddr={skylark.HOST}:{port}",
-        "enableSingleTopicRegister=true",
-    )
-    check_registration(Client(broker.broker_port), Client(port))
+    names = java_server.start_namesrv(directory, "deleteTopicWithBrokerRegistration=true")
+    settings = f"namesrvAddr={names.namesrv}", "enableSingleTopicRegister=true"
+    broker = servers.start(binary, directory, "broker", *settings)
+    check_registration(Client(broker.broker_port), Client(names.namesrv_port))
 
 
 def own_count(site, code, table):

@@ -25,8 +25,8 @@ public class StoreClient implements TransactionListener {
     static final long PATIENCE_MS = 120_000;
 
     final boolean swapped;
-    final TransactionMQProducer producer = new TransactionMQProducer("shop");
-    final DefaultMQPullConsumer consumer = new DefaultMQPullConsumer(GROUP);
+    final TransactionMQProducer producer = TestClients.patient(new TransactionMQProducer("shop"));
+    final DefaultMQPullConsumer consumer = TestClients.patient(new DefaultMQPullConsumer(GROUP));
 
     StoreClient(boolean swapped) throws Exception {
         this.swapped = swapped;

@@ -20,9 +20,9 @@ public class Peer
 
     static DefaultLitePullConsumer reader(String topic) throws Exception
     {
-        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer("peer_" + topic, SIGNER);
+        DefaultLitePullConsumer consumer =
+            TestClients.patient(new DefaultLitePullConsumer("peer_" + topic, SIGNER));
         consumer.setNamesrvAddr(System.getenv("NAMESRV"));
-        consumer.setMqClientApiTimeout(60000);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.start();
         consumer.assign(consumer.fetchMessageQueues(topic));
@@ -58,9 +58,8 @@ public class Peer
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         });
-        DefaultMQProducer producer = new DefaultMQProducer("peer", SIGNER);
+        DefaultMQProducer producer = TestClients.patient(new DefaultMQProducer("peer", SIGNER));
         producer.setNamesrvAddr(System.getenv("NAMESRV"));
-        producer.setMqClientApiTimeout(60000);
         producer.start();
         MessageExt asked = reader(TOPIC + "_java").poll(600000).get(0);
         producer.send(MessageUtil.createReplyMessage(asked, new byte[] {(byte)(asked.getBody()[0] + 1), 0, 0, 0}), 60000);

@@ -47,9 +47,8 @@ public class Member {
     public static void main(String[] args) throws Exception {
         var consumers = new ArrayList<DefaultMQPushConsumer>();
         for (String group : Arrays.copyOfRange(args, 2, args.length)) {
-            var consumer = new DefaultMQPushConsumer(group);
+            var consumer = TestClients.patient(new DefaultMQPushConsumer(group));
             consumer.setNamesrvAddr(args[0]);
-            consumer.setMqClientApiTimeout(60000);   // a start fails for good when its first route is late
             consumer.setInstanceName(args[1]);
             consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
             consumer.setAllocateMessageQueueStrategy(new Printing());

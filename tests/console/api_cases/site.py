@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 
-from kit import java_broker, peers, security, servers, skylark
+from kit import java_broker, java_server, peers, security, skylark
 from kit.admin import credentials
 from mqtt import brokers, wire
 
@@ -61,15 +61,7 @@ def start_console(binary, directory, namesrv):
 def start_java(binary, directory):
     """`skylark console` in front of the name server and the broker of Apache RocketMQ."""
     java_broker.fetch_jars()
-    home, (port,) = directory / "namesrv", skylark.free_ports(1)
-    (home / "conf").mkdir(parents=True)
-    conf = home / "namesrv.conf"
-    conf.write_text(f"listenPort={port}\nbindAddress={skylark.HOST}\n")
-    main = "org.apache.rocketmq.namesrv.NamesrvStartup"
-    command = java_broker.java(home, *JAVA_OPTIONS, main, "-c", conf)
-    names = skylark.Process(command, [], home / "out", {"ROCKETMQ_HOME": str(home)}).start()
-    servers.wait_for_output(names, "boot success", seconds=180)
-    namesrv = f"{skylark.HOST}:{port}"
+    namesrv = java_server.start_namesrv(directory / "namesrv").namesrv
     settings = [*SETTINGS, *JAVA_SETTINGS, f"namesrvAddr={namesrv}"]
     broker = java_broker.start(directory / "broker", directory / "store", settings, JAVA_OPTIONS)
     console = start_console(binary, directory, namesrv)

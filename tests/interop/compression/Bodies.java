@@ -34,8 +34,9 @@ public class Bodies {
     public static void main(String[] args) throws Exception {
         File[] files = new File(args[1]).listFiles();
         Arrays.sort(files);
-        DefaultMQPullConsumer consumer = new DefaultMQPullConsumer("java_reader");
-        DefaultMQProducer producer = new DefaultMQProducer("java_writer");
+        DefaultMQPullConsumer consumer =
+            TestClients.patient(new DefaultMQPullConsumer("java_reader"));
+        DefaultMQProducer producer = TestClients.patient(new DefaultMQProducer("java_writer"));
         consumer.setNamesrvAddr(args[0]);
         producer.setNamesrvAddr(args[0]);
         producer.setCompressMsgBodyOverHowmuch(1);

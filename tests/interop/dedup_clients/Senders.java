@@ -50,7 +50,7 @@ public final class Senders {
 
     private static void sendOnByRemoting(TransactionMQProducer producer) throws Exception {
         var first = new CompletableFuture<MessageExt>();
-        var consumer = new DefaultMQPushConsumer("remoting");
+        var consumer = TestClients.patient(new DefaultMQPushConsumer("remoting"));
         consumer.setNamesrvAddr(producer.getNamesrvAddr());
         consumer.subscribe("Source", "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
@@ -93,7 +93,7 @@ public final class Senders {
 
     public static void main(String[] arguments) {
         try {
-            var producer = new TransactionMQProducer("P");
+            var producer = TestClients.patient(new TransactionMQProducer("P"));
             producer.setNamesrvAddr(arguments[0]);
             producer.setSendMsgTimeout(60000);
             producer.setTransactionListener(new Committer());

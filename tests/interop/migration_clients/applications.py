@@ -18,7 +18,7 @@ SUBSCRIPTIONS = {
 JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dfile.encoding=UTF-8"]
 JVM += ["-Drocketmq.client.rebalance.waitInterval=1000"]
 JVM += ["-Dcom.rocketmq.remoting.client.connect.timeout=30000"]
-PATIENCE_S = 120
+PATIENCE_S = skylark.PATIENCE_S
 
 
 class Applications:

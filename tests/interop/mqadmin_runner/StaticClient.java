@@ -24,7 +24,7 @@ public final class StaticClient {
         });
         System.setProperty("rocketmq.namesrv.addr", args[0]);
         System.setProperty("com.rocketmq.remoting.client.connect.timeout", "15000");
-        DefaultMQProducer producer = new DefaultMQProducer("static");
+        DefaultMQProducer producer = TestClients.patient(new DefaultMQProducer("static"));
         producer.setPollNameServerInterval(100);
         producer.setSendMsgTimeout(60000);
         producer.start();
@@ -57,8 +57,7 @@ public final class StaticClient {
     }
 
     private static DefaultMQPushConsumer consume(String group, Set<String> got) throws Exception {
-        DefaultMQPushConsumer c = new DefaultMQPushConsumer(group);
-        c.setMqClientApiTimeout(60000);   // a start fails for good when its first route is late
+        DefaultMQPushConsumer c = TestClients.patient(new DefaultMQPushConsumer(group));
         c.setPollNameServerInterval(100);
         c.setHeartbeatBrokerInterval(300);
         c.setPullTimeDelayMillsWhenException(100);

@@ -41,12 +41,12 @@ public class SlowGroup {
     static int joined;
 
     static class Member {
-        final DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
+        final DefaultMQPushConsumer consumer =
+            TestClients.patient(new DefaultMQPushConsumer(group));
         final AtomicInteger received = new AtomicInteger();
 
         Member() throws Exception {
             consumer.setNamesrvAddr(namesrv);
-            consumer.setMqClientApiTimeout(15_000); // A cold JVM can miss its first route in 3 s.
             consumer.setInstanceName("consumer-" + joined++);
             consumer.setPollNameServerInterval(pollMs);
             consumer.setClientRebalance(clientRebalance);
@@ -93,7 +93,7 @@ public class SlowGroup {
 
     static void produce(int perSecond) throws Exception {
         if (producer == null) {
-            producer = new DefaultMQProducer("producers");
+            producer = TestClients.patient(new DefaultMQProducer("producers"));
             producer.setNamesrvAddr(namesrv);
             producer.setPollNameServerInterval(pollMs);
             producer.start();

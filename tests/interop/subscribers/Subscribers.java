@@ -100,10 +100,9 @@ public final class Subscribers {
 
     @SuppressWarnings("deprecation")
     private static AutoCloseable startPush(Member m) throws Exception {
-        var c = new DefaultMQPushConsumer(m.group);
+        var c = TestClients.patient(new DefaultMQPushConsumer(m.group));
         c.setNamesrvAddr(nameServer);
         c.setInstanceName(m.id);
-        c.setMqClientApiTimeout(TIMEOUT_MS);
         c.setPollNameServerInterval(2000); // finds the retry topic sooner
         c.setConsumeThreadMin(2);
         c.setConsumeThreadMax(2);
@@ -133,10 +132,9 @@ public final class Subscribers {
     }
 
     private static AutoCloseable startLitePull(Member m) throws Exception {
-        var c = new DefaultLitePullConsumer(m.group);
+        var c = TestClients.patient(new DefaultLitePullConsumer(m.group));
         c.setNamesrvAddr(nameServer);
         c.setInstanceName(m.id);
-        c.setMqClientApiTimeout(TIMEOUT_MS);
         c.setPullThreadNums(4);
         c.subscribe(m.topic, m.selector());
         c.start();

@@ -6,7 +6,7 @@ import org.apache.rocketmq.remoting.protocol.heartbeat.MessageModel;
 /** A broadcasting consumer with default settings. Prints the body of each message of Prices. */
 public class Broadcaster {
   public static void main(String[] arguments) throws Exception {
-    var consumer = new DefaultMQPushConsumer("caches");
+    var consumer = TestClients.patient(new DefaultMQPushConsumer("caches"));
     consumer.setNamesrvAddr(arguments[0]);
     consumer.setMessageModel(MessageModel.BROADCASTING);
     consumer.subscribe("Prices", "*");

@@ -16,10 +16,9 @@ public class KeyedSender {
 
   @SuppressWarnings("deprecation")
   public static void main(String[] arguments) throws Exception {
-    var producer = new DefaultMQProducer("keyed");
+    var producer = TestClients.patient(new DefaultMQProducer("keyed"));
     producer.setNamesrvAddr(arguments[0]);
     producer.setSendMsgTimeout(20000);
-    producer.setMqClientApiTimeout(20000);
     producer.start();
     var client = producer.getDefaultMQProducerImpl().getMqClientFactory();
     try {

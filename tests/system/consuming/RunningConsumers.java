@@ -18,10 +18,9 @@ public class RunningConsumers {
     }
 
     static DefaultMQPushConsumer push(String group, String address) throws Exception {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
+        DefaultMQPushConsumer consumer = TestClients.patient(new DefaultMQPushConsumer(group));
         consumer.setNamesrvAddr(address);
         consumer.setInstanceName(group);
-        consumer.setMqClientApiTimeout(30000);
         consumer.setPersistConsumerOffsetInterval(200);
         consumer.setHeartbeatBrokerInterval(1000);
         consumer.setConsumeThreadMin(2);
@@ -53,7 +52,7 @@ public class RunningConsumers {
         timed.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_TIMESTAMP);
         timed.setConsumeTimestamp(args[2]);
         timed.start();
-        DefaultLitePullConsumer lite = new DefaultLitePullConsumer("lite");
+        DefaultLitePullConsumer lite = TestClients.patient(new DefaultLitePullConsumer("lite"));
         lite.setNamesrvAddr(args[0]);
         lite.subscribe("T", "*");
         lite.start();

@@ -25,10 +25,9 @@ public class StuckConsumers {
     /** Groups share the client instances "a" to "e", which keeps the threads few. */
     static DefaultMQPushConsumer push(String group, String instance, LongPredicate hangs)
             throws Exception {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
+        DefaultMQPushConsumer consumer = TestClients.patient(new DefaultMQPushConsumer(group));
         consumer.setNamesrvAddr(namesrv);
         consumer.setInstanceName(instance);
-        consumer.setMqClientApiTimeout(30000);
         consumer.setPersistConsumerOffsetInterval(500);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.setConsumeThreadMin(4);
@@ -50,7 +49,8 @@ public class StuckConsumers {
         DefaultMQPushConsumer span = push("span", "a", offset -> offset == 0 || offset == 31);
         span.setConsumeConcurrentlyMaxSpan(20);
         span.start();
-        DefaultLitePullConsumer unpolled = new DefaultLitePullConsumer("unpolled");
+        DefaultLitePullConsumer unpolled =
+            TestClients.patient(new DefaultLitePullConsumer("unpolled"));
         unpolled.setNamesrvAddr(namesrv);
         unpolled.setInstanceName("a");
         unpolled.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);

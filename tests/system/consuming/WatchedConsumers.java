@@ -8,8 +8,7 @@ import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 public class WatchedConsumers {
     public static void main(String[] args) throws Exception {
         for (int i = 0; i < Integer.parseInt(args[1]); i++) {
-            DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("G");
-            consumer.setMqClientApiTimeout(15_000); // A cold JVM can miss its first route in 3 s.
+            DefaultMQPushConsumer consumer = TestClients.patient(new DefaultMQPushConsumer("G"));
             consumer.setNamesrvAddr(args[0]);
             consumer.setInstanceName("c" + i);
             consumer.setConsumeThreadMin(3);

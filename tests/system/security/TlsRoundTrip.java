@@ -21,14 +21,14 @@ public class TlsRoundTrip {
 
     @SuppressWarnings("deprecation")
     static void run(String namesrv, String topic) throws Exception {
-        DefaultMQProducer producer = new DefaultMQProducer("tls_producers");
+        DefaultMQProducer producer = TestClients.patient(new DefaultMQProducer("tls_producers"));
         producer.setNamesrvAddr(namesrv);
         producer.setUseTLS(true);
         producer.setSendMessageWithVIPChannel(true);
         producer.setSendMsgTimeout(30000);
-        producer.setMqClientApiTimeout(30000);
         producer.start();
-        DefaultMQPullConsumer consumer = new DefaultMQPullConsumer("tls_consumers");
+        DefaultMQPullConsumer consumer =
+            TestClients.patient(new DefaultMQPullConsumer("tls_consumers"));
         consumer.setNamesrvAddr(namesrv);
         consumer.setUseTLS(true);
         consumer.start();

@@ -51,17 +51,16 @@ public class ThrottledClients {
     }
 
     static void remoting(String namesrv) throws Exception {
-        var producer = new DefaultMQProducer("producers");
+        var producer = TestClients.patient(new DefaultMQProducer("producers"));
         producer.setNamesrvAddr(namesrv);
         producer.setSendMsgTimeout(30000);
-        producer.setMqClientApiTimeout(30000);
         producer.start();
         expectRefusal(() -> producer.send(new Message("Tight", BODY)), "CODE: 2 ");
         producer.setRetryTimesWhenSendFailed(0);
         for (int i = 0; i < COUNT; i++) producer.send(new Message("Remoting", BODY));
 
         BlockingQueue<MessageExt> received = new LinkedBlockingQueue<>();
-        var consumer = new DefaultMQPushConsumer("pullers");
+        var consumer = TestClients.patient(new DefaultMQPushConsumer("pullers"));
         consumer.setNamesrvAddr(namesrv);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.subscribe("Remoting", "*");

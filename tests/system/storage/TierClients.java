@@ -28,8 +28,6 @@ import org.apache.rocketmq.remoting.RPCHook;
  * the two halves. Message i has the key "m" + i, the property n = i, and the tag "even" or "odd".
  */
 public class TierClients {
-    // A cold JVM can miss the default of 3 s, and its start then fails.
-    private static final int FIRST_ROUTE_MS = 60_000;
     private static final String TOPIC = "History";
     private static RPCHook hook;
     private static int count;
@@ -49,8 +47,7 @@ public class TierClients {
     /** Returns the keys that it has consumed. The first delivery of m1 fails. */
     private static Set<String> push(String group, MessageSelector selector) throws Exception {
         Set<String> keys = ConcurrentHashMap.newKeySet();
-        var consumer = new DefaultMQPushConsumer(group, hook);
-        consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
+        var consumer = TestClients.patient(new DefaultMQPushConsumer(group, hook));
         consumer.setClientRebalance(!group.equals("pop"));
         consumer.setPollNameServerInterval(1000);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
@@ -91,8 +88,7 @@ public class TierClients {
     }
 
     private static void pullFromTime(long middleMs) throws Exception {
-        var consumer = new DefaultLitePullConsumer("pull", hook);
-        consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
+        var consumer = TestClients.patient(new DefaultLitePullConsumer("pull", hook));
         consumer.start();
         var queue = consumer.fetchMessageQueues(TOPIC).iterator().next();
         consumer.assign(List.of(queue));
@@ -107,8 +103,7 @@ public class TierClients {
 
     @SuppressWarnings("deprecation")
     private static void query() throws Exception {
-        var client = new DefaultMQProducer("queries", hook);
-        client.setMqClientApiTimeout(FIRST_ROUTE_MS);
+        var client = TestClients.patient(new DefaultMQProducer("queries", hook));
         client.start();
         var found = client.queryMessage(TOPIC, "m7", 8, 0, Long.MAX_VALUE).getMessageList();
         check(found.size() == 1 && found.get(0).getQueueOffset() == 7, found);

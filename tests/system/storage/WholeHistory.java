@@ -9,8 +9,6 @@ import org.apache.rocketmq.common.message.Message;
 
 /** Arguments: send or read, name server, queues, messages, body size. */
 public class WholeHistory {
-  // A cold JVM can miss the default of 3 s, and its start then fails.
-  private static final int FIRST_ROUTE_MS = 60_000;
   private static final String TOPIC = "History";
   private static final int SERVICE_NOT_AVAILABLE = 14;
   private static final byte[] NOISE = new byte[2 << 20];
@@ -25,8 +23,7 @@ public class WholeHistory {
 
   /** A broker whose uploads lag behind refuses sends when its disk is full. */
   private static void send(String namesrv) throws Exception {
-    var producer = new DefaultMQProducer("history");
-    producer.setMqClientApiTimeout(FIRST_ROUTE_MS);
+    var producer = TestClients.patient(new DefaultMQProducer("history"));
     producer.setNamesrvAddr(namesrv);
     producer.setSendMsgTimeout(60000);
     producer.setCompressMsgBodyOverHowmuch(Integer.MAX_VALUE);
@@ -49,8 +46,7 @@ public class WholeHistory {
   }
 
   private static void read(String namesrv) throws Exception {
-    var consumer = new DefaultLitePullConsumer("history");
-    consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
+    var consumer = TestClients.patient(new DefaultLitePullConsumer("history"));
     consumer.setNamesrvAddr(namesrv);
     consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
     consumer.setPullThresholdSizeForQueue(16);
