@@ -6,9 +6,10 @@
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make dist   the Debian packages, the tarball and the chart in build/dist, with checksums
 #                make night  the random tests for hours, with new seeds; the deep analyzer; the largest limits
+#                make coverage   reports by module which functions and lines the tests run
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
-.PHONY: generate run cluster test test-full test-platforms lint night release configure-release install deb dist api
+.PHONY: generate run cluster test test-full test-platforms lint night coverage release configure-release install deb dist api
 DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
@@ -49,6 +50,17 @@ generate:
 night:
 	tools/install build test lint
 	tests/run --night
+
+# The report also follows a failed test. The pattern is all system suites except those of packaging.
+coverage:
+	tools/install build test coverage
+	cmake -S . -B build/coverage -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=NOTFOUND -DSKYLARK_COVERAGE=ON
+	rm -rf build/coverage/profiles
+	status=0; \
+	tests/run --build build/coverage sim || status=1; \
+	FEW_SEEDS=1 tests/run --build build/coverage --full unit cli 'system/[!p]*' security/matrix \
+		mqtt/conformance mqtt/clients mqtt/bad_input || status=1; \
+	tools/coverage build/coverage && exit $$status
 
 release: configure-release
 	cmake --build build/release

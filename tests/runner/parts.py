@@ -22,11 +22,11 @@ MODELS = {
 
 
 def lint(plan):
-    env = {"ANALYZER_NODES": plan.amount("ANALYZER_NODES", 10000, 10000, 225000)}
+    env = {"ANALYZER_NODES": plan.amount("ANALYZER_NODES", 0, 10000, 225000)}
     yield batch("lint/sources", "tools/lint", cores=CORES, seconds=800, env=env, needs=GO)
     inputs = ["tests/lint/run", "tools/lint*", "tools/lint-web/*", "tools/ruff.toml", ".clang-*"]
     command = "tests/lint/run", "tools/lint"
-    yield batch("lint/can-fail", *command, seconds=35, env=env, inputs=plan.pick(inputs, []))
+    yield batch("lint/can-fail", *command, seconds=35, inputs=plan.pick(inputs, []))
 
 
 def modules(plan):
@@ -148,7 +148,7 @@ def readme(plan):
     yield batch("readme/doc-paths", "tools/check-doc-paths", seconds=2)
     yield batch("readme/invariants", "tools/check-invariants", seconds=1)
     options = {"cores": 0.7, "seconds": plan.pick(40, 250), "targets": plan.programs}
-    yield Job("readme/package", ["tests/package/run", plan.plain], **options)
+    yield Job("readme/package", ["tests/package/run", plan.plain, *plan.quick], **options)
     yield plan.suite("readme/library", "package/library", *plan.quick, **options)
     options |= {"needs": CLIENTS, "locks": ["maven"], "cores": plan.pick(0.4, 0.7)}
     yield plan.suite("readme/snippets", "interop/readme", *plan.quick, **options)

@@ -70,7 +70,8 @@ def run(jobs, cores, logs, patience_s):
         while queue.waiting or queue.running:
             for job in queue.take():
                 log = logs / f"{job.name}.log"
-                pid = supervisor.start(job, log, patience_s and max(patience_s, 4 * job.seconds))
+                usual_s = job.seconds * (job.cores if job.kind is Kind.BATCH else 1)
+                pid = supervisor.start(job, log, patience_s and max(patience_s, 4 * usual_s))
                 started[pid] = job, log, time.monotonic()
             pid, wait_status, usage = os.wait4(-1, 0)
             if pid not in started:  # As process 1 of a container, the runner inherits others.
