@@ -48,6 +48,8 @@ err_t features_start(struct features *f)
     err_t e = NULL;
     for (size_t id = 0; !e && id < FEATURE_COUNT; id++) {
         if (table[id]->start && begin(f, id)) e = table[id]->start(f->broker);
+        if (features_get(f, id)->check_invariants)
+            f->checks[f->check_count++] = table[id]->check_invariants;
     }
     return e;
 }
@@ -78,7 +80,9 @@ err_t features_close(struct features *f, bool offsets_saved)
 
 void broker_check_invariants(struct broker *b)
 {
-    FEATURES_CALL(b->features, check_invariants, b);
+    b->features->checked_rows = 0;
+    for (size_t i = 0; i < b->features->check_count; i++)
+        b->features->checks[i](b);
 }
 
 void broker_configured(struct broker *b, struct slice text)

@@ -12,6 +12,11 @@ struct features {
     /* The features that have begun and have an `arrived` hook. */
     const struct feature *watchers[FEATURE_COUNT];
     size_t watcher_count;
+    /* The `check_invariants` hooks of the features that have begun, in the order of the table. */
+    void (*checks[FEATURE_COUNT])(struct broker *b);
+    size_t check_count;
+    /* Each of them adds the rows that it visits, so that tests can limit the cost. */
+    size_t checked_rows;
 };
 
 /* These two end at the first error. The functions below are then still to be called. */

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "broker/classes/classes.h"
 #include "broker/classes/expiry.h"
+#include "broker/feature_table.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/replicated/replicated.h"
@@ -264,8 +265,14 @@ static err_t open_retention(struct broker *b)
     return e ? e : read_pause_file(b);
 }
 
-static err_t watch_moves(struct broker *b)
+static void forget_topic(struct broker *b, struct slice topic)
 {
+    loss_marks_forget_topic(&feature_retention(b)->marks, topic);
+}
+
+static err_t start_retention(struct broker *b)
+{
+    loss_marks_forget_stale(&feature_retention(b)->marks, b->store);
     classes_watch_reads(b, retention_note_read);
     return NULL;
 }
@@ -276,14 +283,23 @@ static err_t close_marks(struct broker *b, bool offsets_saved)
     return loss_marks_close(&feature_retention(b)->marks);
 }
 
+static void check_invariants(struct broker *b)
+{
+    const struct loss_marks *marks = &feature_retention(b)->marks;
+    size_t rows = marks->offsets.count + marks->skips.count;
+    if (rows) loss_marks_check_invariants(marks, b->store);
+    b->features->checked_rows += rows;
+}
+
 const struct feature retention_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct losses),
     .open = open_retention,
-    .start = watch_moves,
+    .start = start_retention,
     .stop = never_read_stop,
     .close = close_marks,
     .tick = begin_check,
     .hold_waiting = keep_messages,
-    .topic_deleted = skips_forget_topic,
+    .topic_deleted = forget_topic,
+    .check_invariants = check_invariants,
 };

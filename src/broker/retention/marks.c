@@ -1,5 +1,6 @@
 #include "broker/retention/marks.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -79,6 +80,12 @@ const struct skip *loss_marks_next_skip(const struct loss_marks *marks, size_t *
     return NULL;
 }
 
+static void remove_entry(struct loss_marks *marks, struct map *table, const struct map_entry *entry)
+{
+    free(map_remove(table, entry->key));
+    saver_mark(&marks->saver);
+}
+
 enum walk_result loss_marks_prune(struct loss_marks *marks, struct walk *walk)
 {
     const struct offsets *offsets = walk->broker->offsets;
@@ -90,10 +97,56 @@ enum walk_result loss_marks_prune(struct loss_marks *marks, struct walk *walk)
         if (parse_key(entry->key, &q) && offsets_find(offsets, q.topic, q.group) &&
             offsets_query(offsets, q.topic, q.group, q.queue_id) <= *(const int64_t *)entry->value)
             continue;
-        free(map_remove(&marks->offsets, entry->key));
-        saver_mark(&marks->saver);
+        remove_entry(marks, &marks->offsets, entry);
     }
     return WALK_MORE;
+}
+
+static int64_t queue_end(struct store *store, struct slice key)
+{
+    struct group_queue q;
+    return parse_key(key, &q) ? store_max_offset(store, q.topic, q.queue_id) : 0;
+}
+
+void loss_marks_forget_topic(struct loss_marks *marks, struct slice topic)
+{
+    const struct map_entry *entry;
+    struct group_queue q;
+    for (size_t at = 0; (entry = map_next(&marks->offsets, &at));) {
+        if (parse_key(entry->key, &q) && slice_eq(q.topic, topic))
+            remove_entry(marks, &marks->offsets, entry);
+    }
+    for (size_t at = 0; (entry = map_next(&marks->skips, &at));) {
+        if (parse_key(entry->key, &q) && slice_eq(q.topic, topic))
+            remove_entry(marks, &marks->skips, entry);
+    }
+}
+
+void loss_marks_forget_stale(struct loss_marks *marks, struct store *store)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&marks->offsets, &at));) {
+        if (*(const int64_t *)entry->value > queue_end(store, entry->key))
+            remove_entry(marks, &marks->offsets, entry);
+    }
+    for (size_t at = 0; (entry = map_next(&marks->skips, &at));) {
+        if (((const struct skip *)entry->value)->end > queue_end(store, entry->key))
+            remove_entry(marks, &marks->skips, entry);
+    }
+}
+
+void loss_marks_check_invariants(const struct loss_marks *marks, struct store *store)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&marks->offsets, &at));) {
+        int64_t mark = *(const int64_t *)entry->value;
+        assert(mark > 0 && mark <= queue_end(store, entry->key));
+    }
+    for (size_t at = 0; (entry = map_next(&marks->skips, &at));) {
+        const struct skip *skip = entry->value;
+        assert(skip->first >= 0 && skip->end <= queue_end(store, entry->key));
+        assert(skip->messages > 0 && skip->messages <= skip->end - skip->first);
+    }
 }
 
 static void encode_file(void *ctx, struct buf *out)

@@ -44,4 +44,13 @@ const struct skip *loss_marks_next_skip(const struct loss_marks *marks, size_t *
 /* For a step: removes the marks of groups that have passed them, or have left the topic. */
 enum walk_result loss_marks_prune(struct loss_marks *marks, struct walk *walk);
 
+/* Removes the marks and skips of a topic. */
+void loss_marks_forget_topic(struct loss_marks *marks, struct slice topic);
+/* Removes those beyond the end of their queue. After a crash the file may be older than a topic's
+ * deletion, or newer than the log. */
+void loss_marks_forget_stale(struct loss_marks *marks, struct store *store);
+
+/* Asserts invariant B23. */
+void loss_marks_check_invariants(const struct loss_marks *marks, struct store *store);
+
 #endif

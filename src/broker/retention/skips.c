@@ -65,15 +65,6 @@ enum walk_result skips_prune(struct walk *walk)
     return WALK_MORE;
 }
 
-void skips_forget_topic(struct broker *b, struct slice topic)
-{
-    struct loss_marks *marks = &feature_retention(b)->marks;
-    struct group_queue q;
-    for (size_t at = 0; loss_marks_next_skip(marks, &at, &q);) {
-        if (slice_eq(q.topic, topic)) loss_marks_set_skip(marks, &q, (struct skip){0});
-    }
-}
-
 bool retention_has_skips(const struct broker *b)
 {
     return feature_retention(b) && feature_retention(b)->marks.skips.count;

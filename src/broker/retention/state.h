@@ -36,7 +36,6 @@ int64_t skips_add(struct broker *b, const struct group_queue *queue, int64_t fir
 void skips_end_at(struct broker *b, const struct group_queue *queue, int64_t offset);
 /* A step that forgets the skips whose messages or readers are gone. */
 enum walk_result skips_prune(struct walk *walk);
-void skips_forget_topic(struct broker *b, struct slice topic);
 
 /* --- never_read.c --- */
 

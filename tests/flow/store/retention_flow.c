@@ -221,6 +221,8 @@ TEST(retention, each_subscription_class_counts)
     EXPECT_EQ(settled_min(f, "A", 0), 0);
     EXPECT_TEXT(slice_text(consumer_poll(&y)), "y1");
     EXPECT_EQ(settled_min(f, "A", 0), 1);
+    consumer_leave(&x);
+    consumer_leave(&y);
     flow_stop(f);
 }
 
@@ -303,6 +305,51 @@ TEST(retention, each_lost_message_is_counted_once_for_each_group)
     send_large(f, "T", 0, 1);
     EXPECT_EQ(settled_losses(f), 8 + 1);
     flow_stop(f);
+}
+
+static void delete_topic(struct flow *f)
+{
+    struct delete_topic_header h = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, NULL, NULL), 0);
+}
+
+static void delete_group_and_topic(struct flow *f)
+{
+    int32_t opaque = signed_begin(f->caller, NULL, REQUEST_DELETE_SUBSCRIPTIONGROUP,
+                                  "groupName=G;cleanOffset=true", "");
+    answer_free(caller_reply(f->caller, opaque, CLEANED_MS));
+    delete_topic(f);
+}
+
+static void delete_topic_and_crash_before_the_marks_are_saved(struct flow *f)
+{
+    const char *path = "/store/config/unconsumedDeleted";
+    struct slice marks = arena_copy(&f->arena, sim_fs_peek(f->disk, path));
+    delete_topic(f);
+    settle(f);
+    EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), path, marks));
+    flow_crash(f);
+}
+
+static void expect_loss_after(void (*deletion)(struct flow *f))
+{
+    struct flow *f = start(TWO_MESSAGES);
+    commit(f, "G", "T", 0, 0);
+    send_large(f, "T", 0, 5);
+    EXPECT_EQ(settled_losses(f), 3);
+    deletion(f);
+    int64_t before = metric_get(&f->broker->metrics, METRIC_UNCONSUMED_DELETED);
+    flow_make_topic_with(f, "T", 1, TWO_MESSAGES);
+    commit(f, "G", "T", 0, 0);
+    send_large(f, "T", 0, 4);
+    EXPECT_EQ(settled_losses(f) - before, 2);
+    flow_stop(f);
+}
+
+TEST(retention, the_losses_of_a_deleted_topic_do_not_hide_those_of_its_successor)
+{
+    expect_loss_after(delete_group_and_topic);
+    expect_loss_after(delete_topic_and_crash_before_the_marks_are_saved);
 }
 
 TEST(retention, a_loss_is_counted_although_the_consumer_moves_on_before_the_next_check)
