@@ -125,6 +125,7 @@ room(broker
     disk/tier_reads.c
     drain/backlog.c
     drain/feature.c
+    drain/invariants.c
     drain/mqtt_messages.c
     drain/placement.c
     drain/progress.c
@@ -169,6 +170,7 @@ room(broker
     lite/consume.c
     lite/events.c
     lite/evictions.c
+    lite/invariants.c
     lite/lite.c
     lite/pop.c
     lite/registry.c
@@ -257,6 +259,7 @@ room(broker
     mirrors/survey_pending.c
     mirrors/translate.c
     order/group_starts.c
+    order/invariants.c
     order/order.c
     order/order_file.c
     pop/ack.c

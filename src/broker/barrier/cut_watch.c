@@ -5,7 +5,9 @@
 #include "broker/barrier/cut_backlog.h"
 #include "broker/barrier/gates.h"
 #include "broker/feature.h"
+#include "broker/feature_table.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -163,6 +165,21 @@ static void note_reset(struct broker *b, struct slice topic, struct slice reader
     if (barrier_exists(b, topic)) gates_close(b, topic, reader);
 }
 
+static void check_invariants(struct broker *b)
+{
+    const struct map *watches = &feature_barriers(b)->watches;
+    const struct map_entry *entry;
+    for (size_t at = 0; watches->count && (entry = map_next(watches, &at));) {
+        const struct cut_watch *watch = entry->value;
+        struct layout_cuts cuts = layout_cuts(b, entry->key);
+        assert(watch->timer.armed == !watch->asked_version);
+        for (size_t i = 1; i < cuts.count; i++)
+            assert(cuts.items[i - 1].version < cuts.items[i].version);
+    }
+    b->features->checked_rows += watches->count;
+    gates_check_invariants(b);
+}
+
 const struct feature barriers_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct barriers),
@@ -171,4 +188,5 @@ const struct feature barriers_feature = {
     .topic_deleted = forget_topic,
     .group_deleted = forget_group,
     .offset_reset = note_reset,
+    .check_invariants = check_invariants,
 };

@@ -7,6 +7,7 @@
 #include "broker/barrier/cut_backlog.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
+#include "broker/feature_table.h"
 #include "broker/lite/lite.h"
 #include "broker/progress/progress.h"
 #include "broker/replicated/replicated.h"
@@ -37,6 +38,9 @@ struct gate {
     err_t problem;          /* of the last question */
     int64_t pause_ms;
     int64_t used_ms; /* monotonic */
+    /* Where the last read ended, for gates_check_invariants(). 0 after the gate is closed. */
+    int64_t read_end;
+    int32_t read_queue_id;
     struct timer timer;
     enum { GATE_OPEN, GATE_ASKING, GATE_PAUSING } state;
     char key[];
@@ -185,7 +189,7 @@ static void advance_gate(void *ctx)
 
 static void close_gate(struct gate *gate)
 {
-    gate->passed_version = gate->asked_version = 0;
+    gate->passed_version = gate->asked_version = gate->read_end = 0;
     if (gate->state != GATE_ASKING) pause_gate(gate, RESET_PAUSE_MS);
 }
 
@@ -233,14 +237,21 @@ bool barrier_exists(const struct broker *b, struct slice topic)
     return layout_cuts(b, cut_topic(topic)).count > 0;
 }
 
-int64_t barrier_limit(struct broker *b, const struct group_queue *queue)
+/* Sets *out_gate only if the topic has a barrier. */
+static int64_t find_limit(struct broker *b, const struct group_queue *queue, struct gate **out_gate)
 {
     if (!barrier_exists(b, queue->topic)) return INT64_MAX;
-    struct gate *gate = use_gate(b, queue->topic, queue->group);
+    struct gate *gate = *out_gate = use_gate(b, queue->topic, queue->group);
     if (!gate) return 0;
     const struct layout_cut *cut = find_next_cut(gate);
     if (cut && gate->state == GATE_OPEN) pause_gate(gate, 0);
     return cut ? cut_end(b, cut, queue->topic, queue->queue_id) : INT64_MAX;
+}
+
+int64_t barrier_limit(struct broker *b, const struct group_queue *queue)
+{
+    struct gate *gate;
+    return find_limit(b, queue, &gate);
 }
 
 /* A compacted queue has gaps, so a number of entries does not tell where a read ends. */
@@ -262,9 +273,14 @@ bool barrier_read(struct broker *b, struct slice reader, const struct read_reque
                   struct read_result *out)
 {
     struct group_queue queue = {reader, request->topic, request->queue_id};
-    int64_t limit = barrier_limit(b, &queue);
+    struct gate *gate = NULL;
+    int64_t limit = find_limit(b, &queue, &gate);
     if (request->offset < limit) {
         read_before(b->store, *request, limit, out);
+        if (gate && (out->status == READ_FOUND || out->status == READ_NO_MATCH)) {
+            gate->read_end = out->next_offset;
+            gate->read_queue_id = queue.queue_id;
+        }
         return false;
     }
     *out = (struct read_result){
@@ -323,4 +339,19 @@ bool barrier_describe(const struct broker *b, const struct group_queue *queue,
         .problem = gate->problem ? err_text(gate->problem) : NULL,
     };
     return true;
+}
+
+void gates_check_invariants(struct broker *b)
+{
+    const struct map *gates = &feature_barriers(b)->gates;
+    const struct map_entry *entry;
+    for (size_t at = 0; gates->count && (entry = map_next(gates, &at));) {
+        const struct gate *gate = entry->value;
+        assert(gate->timer.armed == (gate->state != GATE_ASKING));
+        const struct layout_cut *cut = gate->read_end ? find_next_cut(gate) : NULL;
+        /* The barrier of a lite topic would have to be read from the disk. */
+        if (!cut || cut_topic(gate->topic).n != gate->topic.n) continue;
+        assert(gate->read_end <= cut_end(b, cut, gate->topic, gate->read_queue_id)); /* OB1 */
+    }
+    b->features->checked_rows += gates->count;
 }

@@ -223,4 +223,5 @@ const struct feature drain_feature = {
     .stop = stop_drain,
     .close = close_drain,
     .topic_deleted = mqtt_messages_forget,
+    .check_invariants = drain_check_invariants,
 };

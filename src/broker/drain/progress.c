@@ -189,6 +189,7 @@ static void on_counted(void *ctx, err_t e, struct drain_tally *tally)
         repeat_round(round);
         return;
     }
+    round->drain->empty_counts += round->to.state == DRAIN_DRAINED;
     for (size_t i = 0; i < tally->topics.count; i++) {
         *SPEC_LIST_ADD(&round->arena, round->topics) =
             arena_copy(&round->arena, tally->topics.items[i]);

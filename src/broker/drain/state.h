@@ -37,6 +37,10 @@ struct group_drain {
     int64_t removal_seen_ms;    /* monotonic; 0 while no member is being removed */
     size_t tallies;             /* in progress */
     struct map mqtt_scans;      /* topic -> struct buf of struct queue_scan (mqtt_messages.c) */
+
+    /* For invariants.c. */
+    uint64_t empty_counts;       /* that have found the group drained */
+    uint64_t empty_counts_limit; /* 0 while no message is owed */
 };
 
 /* One count of the blockers. */
@@ -92,6 +96,10 @@ struct broker_names drain_members_in(const struct broker *b, enum drain_state st
 void drain_advance(struct group_drain *d);
 
 void drain_finish_removal(struct group_drain *d, struct slice member);
+
+/* --- invariants.c --- */
+
+void drain_check_invariants(struct broker *b);
 
 /* --- tally.c --- */
 

@@ -178,4 +178,5 @@ const struct feature lite_feature = {
     .arrived = on_arrived,
     .topic_deleted = on_topic_deleted,
     .offset_reset = on_offset_reset,
+    .check_invariants = lite_check_invariants,
 };

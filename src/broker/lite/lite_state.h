@@ -199,4 +199,7 @@ struct slice lite_bound_topic(const struct broker *b, struct slice group);
 bool lite_group_says(const struct broker *b, struct slice group, struct slice key, struct slice value);
 bool lite_is_wildcard(const struct broker *b, struct slice group);
 
+/* --- invariants.c --- */
+void lite_check_invariants(struct broker *b);
+
 #endif

@@ -6,6 +6,8 @@
 #include "broker/move/mover.h"
 #include "broker/move/read.h"
 
+#include <assert.h>
+
 struct level_move {
     struct move_batch *batch;
     int32_t level;
@@ -63,6 +65,12 @@ static void count(struct broker *b, void *state, struct drain_tally *tally, cons
     drain_tally_add(tally, move_blocker(&level_source, topic, waiting), "%s", remedy);
 }
 
+static void check_in_flight(const struct broker *b, const void *state)
+{
+    const struct level_move *move = state;
+    assert(!levels_is_idle(b, move->level)); /* MV3 */
+}
+
 const struct move_source level_source = {
     .kind = "delays_and_retries",
     .remedy = "wait until they are due; `timer show` lists them",
@@ -70,4 +78,5 @@ const struct move_source level_source = {
     .collect = collect,
     .finish = finish,
     .count = count,
+    .check_in_flight = check_in_flight,
 };

@@ -8,6 +8,7 @@
 #include "broker/feature.h"
 #include "broker/replicated/replicated.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -228,6 +229,24 @@ static err_t release(struct broker *b, bool offsets_saved)
     return NULL;
 }
 
+static void check_invariants(struct broker *b)
+{
+    const struct mover *mover = feature_mover(b);
+    const struct move_batch *batch = &mover->batch;
+    if (mover->at == SOURCE_COUNT) {
+        assert(!batch->count && !batch->unanswered);
+        return;
+    }
+    assert(mover->next.armed || mover->suspensions);
+    if (!batch->unanswered) return;
+    assert(mover->suspensions && !mover->next.armed); /* MV1: the round waits for the targets. */
+    assert(batch->count <= MOVE_ITEMS_MAX);
+    assert(batch->unanswered + batch->failures <= batch->parts.count);
+    assert(!map_get(&batch->parts, slice_text(b->cfg->broker.name)));
+    if (sources[mover->at]->check_in_flight)
+        sources[mover->at]->check_in_flight(b, mover->runs[mover->at].state);
+}
+
 const struct feature mover_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct mover),
@@ -237,4 +256,5 @@ const struct feature mover_feature = {
     .topic_deleted = forget_topic,
     .drain_step = begin_round,
     .count_blockers = count_blockers,
+    .check_invariants = check_invariants,
 };

@@ -14,7 +14,7 @@ enum collected {
     COLLECTED_BATCH,   /* The batch, which may be empty, is sent, and `finish` follows. */
 };
 
-/* Each hook gets the source's own state, which starts zeroed. The last three may be NULL. */
+/* Each hook gets the source's own state, which starts zeroed. The last four may be NULL. */
 struct move_source {
     const char *kind;   /* of its blockers */
     const char *remedy; /* for them, on a broker that cannot be drained */
@@ -27,13 +27,16 @@ struct move_source {
     void (*topic_deleted)(void *state, struct slice topic);
     /* Releases the state after a cancel, and when the broker ends. */
     void (*release)(void *state);
+    /* Asserts that the messages of a batch in flight cannot be delivered here. */
+    void (*check_in_flight)(const struct broker *b, const void *state);
 };
 
 extern const struct move_source timer_source, level_source, pop_retry_source, due_retry_source,
     letter_source, key_source;
 
 /* A hook that starts a request or an append calls the first, and its callback the second. No hook
- * but `count` and `topic_deleted` runs in between. mover_resume() takes e, which may be NULL. */
+ * but `count`, `topic_deleted` and `check_in_flight` runs in between.
+ * mover_resume() takes e, which may be NULL. */
 void mover_suspend(struct move_batch *batch);
 void mover_resume(struct move_batch *batch, err_t e);
 

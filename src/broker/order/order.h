@@ -116,4 +116,6 @@ enum order_turn { ORDER_TAKE, ORDER_SKIP };
 /* The result does not depend on `offset`; the search for a message in flight starts there. */
 enum order_turn order_turn_of(const struct order_queue *q, int64_t offset, uint64_t group, struct slice attempt_id, int64_t now_ms);
 
+void order_check_invariants(const struct order *o);
+
 #endif

@@ -456,6 +456,11 @@ static void on_offset_reset(struct broker *b, struct slice topic, struct slice g
     pop_offset_reset(feature_pop(b), topic, group, queue_id, queue_offset);
 }
 
+static void check_invariants(struct broker *b)
+{
+    order_check_invariants(&feature_pop(b)->order);
+}
+
 const struct feature pop_feature = {
     .leader_only = true,
     .hold_waiting = pop_hold_waiting,
@@ -467,4 +472,5 @@ const struct feature pop_feature = {
     .deletions_confirmed = on_queues_deleted,
     .group_deleted = on_group_deleted,
     .offset_reset = on_offset_reset,
+    .check_invariants = check_invariants,
 };

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/classes/classes.h"
+#include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/replicated/table.h"
 #include "codec/body/body_quota.h"
@@ -9,6 +10,7 @@
 #include "meta/offsets_accounts.h"
 #include "rpc/large_reply.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { FOR_GROUP_BYTES = CREATED_BYTES / 4, SMALL_SETTINGS_BYTES = 1024 };
@@ -17,6 +19,9 @@ struct creator {
     size_t counts[CREATED_TYPES];
     size_t bytes;
     struct slice name;
+    struct {
+        size_t counts[CREATED_TYPES], bytes;
+    } recounted; /* 0 outside of check_invariants() */
 };
 
 struct created {
@@ -341,6 +346,29 @@ static err_t close_creators(struct broker *b, bool offsets_saved)
     return e;
 }
 
+/* QU3 */
+static void check_invariants(struct broker *b)
+{
+    struct creators *table = feature_creators(b);
+    size_t rows = table->users.count + table->topics.count + table->groups.count;
+    const struct map_entry *entry;
+    if (!rows) return;
+    for (enum created_type type = CREATED_TOPIC; type <= CREATED_GROUP; type++) {
+        for (size_t at = 0; (entry = map_next(names_of(table, type), &at));) {
+            const struct created *created = entry->value;
+            created->creator->recounted.counts[created->type]++;
+            created->creator->recounted.bytes += created->bytes;
+        }
+    }
+    for (size_t at = 0; (entry = map_next(&table->users, &at));) {
+        struct creator *creator = entry->value;
+        assert(!memcmp(creator->counts, creator->recounted.counts, sizeof creator->counts));
+        assert(creator->bytes && creator->bytes == creator->recounted.bytes);
+        memset(&creator->recounted, 0, sizeof creator->recounted);
+    }
+    b->features->checked_rows += rows;
+}
+
 const struct feature creators_feature = {
     .state_bytes = sizeof(struct creators),
     .open = open_creators,
@@ -349,4 +377,5 @@ const struct feature creators_feature = {
     .tick = drop_empty_accounts,
     .topic_deleted = on_topic_deleted,
     .group_deleted = on_group_deleted,
+    .check_invariants = check_invariants,
 };

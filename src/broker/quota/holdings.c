@@ -2,6 +2,7 @@
 
 #include "auth/guard.h"
 #include "auth/rules/rules.h"
+#include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/quota/limits.h"
 #include "broker/quota/queue_shares.h"
@@ -12,6 +13,7 @@
 #include "codec/remoting/request_facts.h"
 #include "rpc/connection_shares.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { REPORT_LIFETIME_MS = 15000, REPORTED_MAX = 10000000 };
@@ -399,10 +401,27 @@ static err_t close_holdings(struct broker *b, bool offsets_saved)
     return NULL;
 }
 
+static void recount_holders(struct broker *b)
+{
+    const struct map *holders = &feature_holdings(b)->holders;
+    const struct map_entry *entry;
+    for (size_t at = 0; holders->count && (entry = map_next(holders, &at));) {
+        for (const struct holder *holder = entry->value; holder; holder = holder->next) {
+            assert(holder->connections >= 0 && holder->seen_waits >= 0);
+            assert(!holder->reported_waits || list_linked(&holder->report_node));
+            holder->usage->recounted[HELD_CONNECTIONS] += holder->connections;
+            holder->usage->recounted[HELD_WAITING] += unseen_waits(holder);
+            holder->usage->recounted[HELD_REFERENCES]++;
+            b->features->checked_rows++;
+        }
+    }
+}
+
 const struct feature holdings_feature = {
     .state_bytes = sizeof(struct holdings),
     .open = open_holdings,
     .close = close_holdings,
     .tick = on_tick,
     .conn_closed = forget_connection,
+    .check_invariants = recount_holders,
 };

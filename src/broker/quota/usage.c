@@ -1,8 +1,11 @@
 #include "broker/quota/usage.h"
 
+#include "broker/disk/disk.h"
+#include "broker/feature_table.h"
 #include "broker/quota/meter.h"
 #include "broker/quota/throttling.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { CLIENT_IDLE_MS = 60000, IDLE_MS = 3600000 };
@@ -159,9 +162,43 @@ static err_t close_records(struct broker *b, bool offsets_saved)
     return NULL;
 }
 
+static int64_t count_waiting_requests(struct broker *b)
+{
+    size_t listed = 0;
+    LIST_EACH(&b->hold.parked, node) {
+        listed++;
+    }
+    LIST_EACH(&feature_disk(b)->waits, node) {
+        listed++;
+    }
+    b->features->checked_rows += listed;
+    return (int64_t)(listed + b->hold.waiting);
+}
+
+/* QU1 and QU2. The holders are earlier features, so they have recounted by now. */
+static void check_invariants(struct broker *b)
+{
+    const struct map *users = &feature_quota_usage(b)->records[USAGE_USER];
+    const struct map_entry *entry;
+    int64_t claimed_waits = 0;
+    for (size_t at = 0; users->count && (entry = map_next(users, &at));) {
+        struct quota_usage *usage = entry->value;
+        assert(usage->held[HELD_CONNECTIONS] == usage->recounted[HELD_CONNECTIONS]);
+        assert(usage->held[HELD_REFERENCES] == usage->recounted[HELD_REFERENCES]);
+        assert(usage->held[HELD_WAITING] >= usage->recounted[HELD_WAITING]);
+        assert(usage->held[HELD_RETAINED_BYTES] >= 0);
+        claimed_waits += usage->held[HELD_WAITING] - usage->recounted[HELD_WAITING];
+        memset(usage->recounted, 0, sizeof usage->recounted);
+    }
+    b->features->checked_rows += users->count;
+    int64_t waiting = claimed_waits ? count_waiting_requests(b) : 0;
+    assert(claimed_waits <= waiting);
+}
+
 const struct feature quota_usage_feature = {
     .state_bytes = sizeof(struct quota_usages),
     .open = open_records,
     .tick = sample_and_expire,
     .close = close_records,
+    .check_invariants = check_invariants,
 };

@@ -31,6 +31,8 @@ struct quota_usage {
     struct slice name;
     bool is_super;
     int64_t held[HELD_KINDS];
+    /* The `check_invariants` hook of each holder adds to these (QU1). They are 0 otherwise. */
+    int64_t recounted[HELD_KINDS];
     int64_t refused;           /* Requests that a quota has refused. */
     int64_t limited_ms;        /* Wall time of the last delay or refusal; 0 if there was none. */
     const char *limited_by;    /* The name of that limit. */

@@ -9,6 +9,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
+#include "broker/feature_table.h"
 #include "broker/manage/kinds/kinds.h"
 #include "broker/replicated/replicated.h"
 #include "broker/start/new_queues.h"
@@ -22,6 +23,7 @@
 #include "meta/names.h"
 #include "rpc/reply.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -530,6 +532,22 @@ static void stop(struct broker *b)
     map_done_with(&feature_later_queues(b)->topics, free_state);
 }
 
+/* B24 */
+static void check_invariants(struct broker *b)
+{
+    const struct later_queues *all = feature_later_queues(b);
+    const struct map_entry *entry;
+    assert(list_empty(&all->due) || all->round.armed || all->walk.steps);
+    for (size_t at = 0; (entry = map_next(&all->topics, &at));) {
+        const struct topic_state *state = entry->value;
+        const struct topic_survey *survey = state->survey;
+        if (!survey) continue;
+        assert(survey->topic == state && survey->pending);
+        assert(list_empty(&survey->waiters) || survey->deadline.armed);
+    }
+    b->features->checked_rows += all->topics.count;
+}
+
 const struct feature later_queues_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct later_queues),
@@ -537,4 +555,5 @@ const struct feature later_queues_feature = {
     .stop = stop,
     .tick = retry_failed,
     .topic_deleted = forget_topic,
+    .check_invariants = check_invariants,
 };

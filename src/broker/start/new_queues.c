@@ -7,6 +7,7 @@
 #include "broker/cluster_client.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
+#include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/layout/layout.h"
 #include "broker/registration.h"
@@ -16,6 +17,7 @@
 #include "meta/names.h"
 #include "rpc/reply.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -437,6 +439,21 @@ static void stop(struct broker *b)
     map_done_with(&all->topics, free_topic);
 }
 
+/* B24 */
+static void check_invariants(struct broker *b)
+{
+    const struct new_queues *all = feature_new_queues(b);
+    const struct map_entry *entry;
+    assert(!all->pending || !all->next_round.armed);
+    for (size_t at = 0; all->topics.count && (entry = map_next(&all->topics, &at));) {
+        const struct grown_topic *grown = entry->value;
+        assert(!grown->is_held || (grown->may_hold && grown->needs_round));
+        assert(!grown->needs_round || all->pending || all->next_round.armed);
+        assert(!grown->is_in_round || all->pending);
+    }
+    b->features->checked_rows += all->topics.count;
+}
+
 const struct feature new_queues_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct new_queues),
@@ -444,4 +461,5 @@ const struct feature new_queues_feature = {
     .stop = stop,
     .tick = forget_old_topics,
     .topic_deleted = forget_topic,
+    .check_invariants = check_invariants,
 };

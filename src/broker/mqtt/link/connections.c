@@ -190,6 +190,14 @@ bool link_conn_admit(void *ctx, const struct mqtt_identity *who, bool replaces)
     return true;
 }
 
+void link_recount_usage(const struct gateway_link *link)
+{
+    for (size_t id = 0; id < link->id_count; id++) {
+        const struct link_conn *conn = link->conns[id];
+        if (conn && conn->usage) conn->usage->recounted[HELD_CONNECTIONS]++;
+    }
+}
+
 static void add_id(struct gateway_link *link)
 {
     if (link->id_count == link->id_capacity) {

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "broker/feature.h"
+#include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/mqtt/cluster/cluster.h"
 
@@ -259,8 +260,19 @@ static err_t open_links(struct broker *b)
     return NULL;
 }
 
+/* For QU1. */
+static void recount_connections(struct broker *b)
+{
+    LIST_EACH(&feature_mqtt_links(b)->links, node) {
+        const struct gateway_link *link = LIST_OWNER(node, struct gateway_link, node);
+        link_recount_usage(link);
+        b->features->checked_rows += link->id_count;
+    }
+}
+
 const struct feature mqtt_links_feature = {
     .state_bytes = sizeof(struct mqtt_links),
     .open = open_links,
     .conn_closed = on_conn_closed,
+    .check_invariants = recount_connections,
 };

@@ -58,4 +58,7 @@ void link_review_users(struct gateway_link *link);
 /* Frees all connections, and reports them as lost if the link has an engine. */
 void link_drop_conns(struct gateway_link *link);
 
+/* Adds the connections to the `recounted` of their users (quota/usage.h). */
+void link_recount_usage(const struct gateway_link *link);
+
 #endif
