@@ -3,6 +3,7 @@
 
 #include "codec/handle/popped.h"
 #include "codec/handle/receipt_handle.h"
+#include "codec/stored/checkpoint.h"
 #include "codec/stored/record.h"
 
 enum { CHECKPOINT_MS = 2500 }; /* until a replica has its confirm offset on disk */
@@ -335,20 +336,39 @@ TEST(failure, a_follower_with_a_slow_disk_leaves_the_set_before_a_send_fails)
     scenario_finish(&s);
 }
 
+/* Sends until a large message has begun a new log file, and left whole sectors of the old one
+ * empty. Returns the id of the message before it. */
+static int32_t fill_log_file(struct scenario *s)
+{
+    const struct ledger *ledger = s->world->ledger;
+    for (;;) {
+        int32_t id = ledger->last_id;
+        scenario_send(s, 1);
+        int64_t last = ledger->messages[id].log_offset, next = ledger->messages[id + 1].log_offset;
+        EXPECT(next / GROUP_LOG_FILE_BYTES < 40);
+        if (id % 16 == 15 && next % GROUP_LOG_FILE_BYTES == 0 && next - last > 2048) return id;
+    }
+}
+
+/* A start does not read such a message again. */
+static bool is_checkpointed(struct scenario *s, struct host *host, int32_t id)
+{
+    struct checkpoint checkpoint;
+    checkpoint_decode(sim_fs_peek(host->disk, GROUP_ROOT "/checkpoint"), &checkpoint);
+    return checkpoint.resume_offset > s->world->ledger->messages[id].log_offset;
+}
+
 /* The zeros after the blank that ends a file look like sectors that a power cut has lost. */
 TEST(failure, a_flipped_bit_in_the_last_record_of_a_file_does_not_truncate_the_log)
 {
     struct scenario s = scenario_start(2, 2);
-    const struct ledger *ledger = s.world->ledger;
+    int32_t last_in_file;
     sim_isolate(s.sim, s.world->popper.client.ip, FOREVER_MS);
-    while (host_status(s.leader).max_offset % GROUP_LOG_FILE_BYTES < GROUP_LOG_FILE_BYTES - 6000 ||
-           ledger->last_id % 16 != 15) {
-        EXPECT(host_status(s.leader).max_offset / GROUP_LOG_FILE_BYTES < 20);
+    do {
+        last_in_file = fill_log_file(&s);
         scenario_send(&s, 1);
-    }
-    int32_t last_in_file = ledger->last_id;
-    scenario_send(&s, 2);
-    sim_run_for(s.sim, 60);
+        sim_run_for(s.sim, 60);
+    } while (is_checkpointed(&s, s.follower, last_in_file));
     host_kill(s.follower, 0);
     host_flip_message(s.follower, last_in_file);
     scenario_await_whole(&s);
