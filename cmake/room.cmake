@@ -32,6 +32,13 @@ function(room_test name)
     # Saves build time. The modules under test keep their optimization.
     target_compile_options(${name} PRIVATE -O0)
   endif()
-  add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 900)
+  room_test_run(${name} ${name})
+endfunction()
+
+# room_test_run(NAME PROGRAM [VARIABLE=VALUE …]): one run of such a program, limited by CPU time.
+# The limit on wall time only ends a program that is blocked.
+function(room_test_run name program)
+  set(variables TEST_CPU_SECONDS=900 ${ARGN})
+  add_test(NAME ${name} COMMAND ${program})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3600 ENVIRONMENT "${variables}")
 endfunction()

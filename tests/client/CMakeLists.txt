@@ -16,12 +16,12 @@ room_test(client_flow_test
     transaction_flow.c
     world.c
     ${PROJECT_SOURCE_DIR}/tests/sim/cluster.c
-  USES client call_kit sim_clients sim_disk broker namesrv proxy)
+  USES client call_kit sim_clients broker_watch namesrv proxy)
 target_link_options(client_flow_test PRIVATE -Wl,--wrap=rpc_peer_request)
 
 # A few seeds here, a thousand by tests/run sim.
 room_test(client_sim SOURCES client_sim.c meddle.c odd.c world.c ${PROJECT_SOURCE_DIR}/tests/sim/cluster.c
-  USES client call_kit sim_clients sim_disk broker namesrv proxy)
+  USES client call_kit sim_clients broker_watch namesrv proxy)
 target_link_options(client_sim PRIVATE -Wl,--wrap=rpc_peer_request)
 
 # The library itself, with threads, examples and installed files, against a real server.

@@ -1,7 +1,13 @@
-add_library(flow_kit STATIC security/access_kit.c flow.c consuming/pop_kit.c)
-target_link_libraries(flow_kit PUBLIC broker call_kit sim_disk PRIVATE PkgConfig::CMOCKA)
+# As room_test(), with a second run NAME_evicted on a machine that is short of memory (README.md).
+function(flow_program name)
+  room_test(${name} ${ARGN})
+  room_test_run(${name}_evicted ${name} FLOW_EVICTS=1)
+endfunction()
 
-room_test(flow_test
+add_library(flow_kit STATIC security/access_kit.c flow.c consuming/pop_kit.c)
+target_link_libraries(flow_kit PUBLIC broker_watch call_kit sim_disk PRIVATE PkgConfig::CMOCKA)
+
+flow_program(flow_test
   SOURCES
     sending/send_flow.c
     security/accounts_flow.c
@@ -56,9 +62,9 @@ room_test(flow_test
 
 # Name server, brokers and proxy, and gRPC clients.
 add_library(grpc_world STATIC grpc/grpc_world.c)
-target_link_libraries(grpc_world PUBLIC proxy grpc broker namesrv call_kit grpc_kit sim_disk PRIVATE PkgConfig::CMOCKA)
+target_link_libraries(grpc_world PUBLIC proxy grpc broker_watch namesrv call_kit grpc_kit sim_disk PRIVATE PkgConfig::CMOCKA)
 
-room_test(grpc_flow_test
+flow_program(grpc_flow_test
   SOURCES
     grpc/grpc_case_flow.c
     grpc/grpc_classes_flow.c
@@ -75,21 +81,19 @@ room_test(grpc_flow_test
     operations/why_kit.c
     cluster/static_flow.c
   USES grpc_world admin)
-add_test(NAME grpc_flow_test_evicted COMMAND grpc_flow_test)
-set_tests_properties(grpc_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 
 # The proxy with authentication and authorization.
-room_test(proxy_access_flow_test
+flow_program(proxy_access_flow_test
   SOURCES security/grpc_access_flow.c security/grpc_access_kit.c security/grpc_identity_flow.c security/proxy_remoting_access_flow.c
   USES grpc_world auth)
 
 # What clients see of a failover: the ports of replicas, and the search for the new master.
-room_test(front_flow_test
+flow_program(front_flow_test
   SOURCES replication/front_flow.c replication/rerouting_flow.c security/signed_caller.c
   USES grpc_world flow_kit failover client)
 
 # Consumer groups on several brokers, and the admin commands for them.
-room_test(group_flow_test
+flow_program(group_flow_test
   SOURCES
     consuming/class_admin_flow.c
     consuming/classes_kit.c
@@ -102,56 +106,42 @@ room_test(group_flow_test
   USES grpc_world flow_kit admin)
 
 # Queues and brokers that are added later, on a machine with little memory.
-room_test(later_queues_test
+flow_program(later_queues_test
   SOURCES consuming/group_kit.c cluster/later_queues_flow.c cluster/routes_flow.c
   USES grpc_world admin)
 target_link_options(later_queues_test PRIVATE -Wl,--wrap=machine_memory_bytes,--wrap=rpc_peer_request)
 
 # Static topics with pops, gRPC and libskylark.
-room_test(static_flow_test
+flow_program(static_flow_test
   SOURCES consuming/group_kit.c cluster/static_client_flow.c cluster/static_kit.c cluster/static_pop_flow.c
   USES grpc_world admin client)
 
 # The admin commands that show messages, on several brokers.
-room_test(inspect_flow_test
+flow_program(inspect_flow_test
   SOURCES operations/browse_flow.c consuming/group_kit.c operations/inspect_kit.c operations/story_flow.c operations/waiting_flow.c
   USES grpc_world admin)
-add_test(NAME inspect_flow_test_evicted COMMAND inspect_flow_test)
-set_tests_properties(inspect_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 
 # A broker with authentication and authorization on.
-room_test(access_flow_test
+flow_program(access_flow_test
   SOURCES security/access_flow.c security/access_indirect_flow.c security/access_record_flow.c bridges/bridges_flow.c replication/failover_kit.c
   USES flow_kit)
 
-# A master and its slaves. A process that loses its power leaks what its workers were busy with.
-room_test(pair_flow_test
+# A master and its slaves.
+flow_program(pair_flow_test
   SOURCES consuming/classes_kit.c operations/live_keys_flow.c store/cleaning_hold_flow.c replication/failover_kit.c
     replication/pair_flow.c replication/pair_kit.c security/secure_cluster_flow.c security/signed_caller.c replication/takeover_flow.c
     store/retention_flow.c
   USES flow_kit namesrv)
-set_tests_properties(pair_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
-# The same scenarios, on a machine that is short of memory.
-add_test(NAME flow_test_evicted COMMAND flow_test)
-set_tests_properties(flow_test_evicted PROPERTIES TIMEOUT 900 ENVIRONMENT FLOW_EVICTS=1)
-
-# A killed process leaves behind what its workers were busy with: leaks do not count.
-room_test(transaction_model
+flow_program(transaction_model
   SOURCES sending/transaction_model.c
   USES flow_kit)
-add_test(NAME transaction_model_evicted COMMAND transaction_model)
-set_tests_properties(transaction_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
-set_tests_properties(transaction_model_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
-room_test(pop_model
+flow_program(pop_model
   SOURCES
     consuming/pop_model.c
     consuming/pop_order_model.c
   USES flow_kit)
-add_test(NAME pop_model_evicted COMMAND pop_model)
-set_tests_properties(pop_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
-set_tests_properties(pop_model_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
 room_test(kept_matrix_test
   SOURCES store/kept_matrix_test.c
@@ -161,118 +151,103 @@ room_test(flood_test
   SOURCES operations/flood_test.c
   USES broker)
 
-room_test(retry_model
+flow_program(retry_model
   SOURCES consuming/retry_model.c
   USES flow_kit)
 
-room_test(waiting_model
+flow_program(waiting_model
   SOURCES sending/waiting_model.c
   USES flow_kit)
-add_test(NAME waiting_model_evicted COMMAND waiting_model)
-set_tests_properties(waiting_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
-set_tests_properties(waiting_model_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
-room_test(lock_model
+flow_program(lock_model
   SOURCES consuming/lock_model.c
   USES flow_kit)
-set_tests_properties(lock_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
-room_test(class_model
+flow_program(class_model
   SOURCES consuming/class_model.c consuming/class_ledger.c consuming/class_member.c
   USES flow_kit)
-set_tests_properties(class_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
-room_test(class_heir_flow_test
+flow_program(class_heir_flow_test
   SOURCES consuming/class_heir_flow.c consuming/classes_kit.c security/signed_caller.c
   USES flow_kit)
 
 # Rules, with a simulated HTTP target.
-room_test(rule_flow_test
+flow_program(rule_flow_test
   SOURCES bridges/rule_flow.c bridges/rule_http_flow.c bridges/rule_kit.c
   USES flow_kit)
-add_test(NAME rule_flow_test_evicted COMMAND rule_flow_test)
-set_tests_properties(rule_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 
-room_test(dead_letter_flow_test
+flow_program(dead_letter_flow_test
   SOURCES consuming/classes_kit.c consuming/dead_letter_flow.c replication/failover_kit.c bridges/rule_kit.c
   USES flow_kit)
-add_test(NAME dead_letter_flow_test_evicted COMMAND dead_letter_flow_test)
-set_tests_properties(dead_letter_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 
-room_test(rule_model
+flow_program(rule_model
   SOURCES replication/failover_kit.c bridges/rule_kit.c bridges/rule_model.c
   USES flow_kit)
-set_tests_properties(rule_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
 # The state of a failover group, without elections.
-room_test(failover_state_test
+flow_program(failover_state_test
   SOURCES consuming/classes_kit.c replication/failover_delivery_flow.c replication/failover_features_flow.c replication/failover_kit.c
     replication/failover_state_flow.c
   USES flow_kit)
 
-# Mirrors between clusters. A killed process leaks what its workers were busy with.
-room_test(mirror_flow_test
+# Mirrors between clusters.
+flow_program(mirror_flow_test
   SOURCES replication/failover_kit.c bridges/mirror_flow.c bridges/mirror_holes_flow.c bridges/mirror_kit.c bridges/mirror_model.c bridges/mirror_offsets_flow.c
   USES flow_kit namesrv)
-set_tests_properties(mirror_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
 # Several failover groups that share their definitions through etcd.
 add_library(managed_kit STATIC definitions/managed_kit.c security/signed_caller.c)
 target_link_libraries(managed_kit PUBLIC flow_kit failover namesrv fake_etcd PRIVATE PkgConfig::CMOCKA)
 
-room_test(kinds_flow_test
+flow_program(kinds_flow_test
   SOURCES consuming/classes_kit.c definitions/groups_flow.c definitions/kinds_kit.c
     definitions/returning_flow.c definitions/settings_flow.c definitions/topics_flow.c
   USES managed_kit)
 
-room_test(moves_flow_test
+flow_program(moves_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c definitions/moves_flow.c
   USES managed_kit)
 
-room_test(senders_flow_test
+flow_program(senders_flow_test
   SOURCES cluster/senders_flow.c definitions/kinds_kit.c
   USES managed_kit proxy grpc client)
 
-room_test(layout_flow_test
+flow_program(layout_flow_test
   SOURCES definitions/kinds_kit.c layout/cluster_flow.c layout/layout_kit.c layout/single_flow.c
   USES managed_kit)
 
-# Deduplication. A killed process leaks what its workers were busy with.
-room_test(dedup_flow_test
+# Deduplication.
+flow_program(dedup_flow_test
   SOURCES sending/dedup_flow.c sending/dedup_reuse_flow.c sending/dedup_kit.c
     definitions/kinds_kit.c drain/drain_kit.c
     layout/layout_kit.c replication/failover_kit.c replication/pair_kit.c
   USES managed_kit)
-room_test(dedup_model
+flow_program(dedup_model
   SOURCES sending/dedup_model.c sending/dedup_kit.c replication/failover_kit.c
   USES flow_kit)
-set_tests_properties(dedup_flow_test dedup_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
-add_test(NAME dedup_flow_test_evicted COMMAND dedup_flow_test)
-set_tests_properties(dedup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
-# Recreated topics and lost log ends. A killed process leaks what its workers were busy with.
-room_test(breaks_flow_test
+# Recreated topics and lost log ends.
+flow_program(breaks_flow_test
   SOURCES consuming/breaks_flow.c definitions/kinds_kit.c replication/failover_kit.c replication/pair_kit.c
   USES managed_kit)
 target_link_options(breaks_flow_test PRIVATE -Wl,--wrap=machine_memory_bytes)
-set_tests_properties(breaks_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
-room_test(barrier_flow_test
+flow_program(barrier_flow_test
   SOURCES consuming/barrier_flow.c consuming/classes_kit.c definitions/kinds_kit.c
   USES managed_kit)
 
 # Clients, replicas and drains over the tier.
-room_test(tier_flow_test
+flow_program(tier_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/drain_kit.c operations/why_kit.c
     replication/pair_kit.c storage/tier_clients_flow.c storage/tier_kit.c storage/tier_replicas_flow.c
   USES managed_kit fake_object_store)
 
-room_test(drain_flow_test
+flow_program(drain_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/blockers_flow.c drain/drain_kit.c
     drain/progress_flow.c drain/states_flow.c operations/why_kit.c
   USES managed_kit)
 
-room_test(definitions_flow_test
+flow_program(definitions_flow_test
   SOURCES
     definitions/accounts_flow.c
     definitions/membership_flow.c
@@ -281,8 +256,6 @@ room_test(definitions_flow_test
 add_subdirectory(mqtt)
 
 # A broker that is restored from its backup.
-room_test(backup_flow_test
+flow_program(backup_flow_test
   SOURCES storage/backup_flow.c
   USES flow_kit fake_object_store)
-add_test(NAME backup_flow_test_evicted COMMAND backup_flow_test)
-set_tests_properties(backup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)

@@ -4,6 +4,8 @@
 #include "codec/body/body_lists.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "flow/eviction.h"
+#include "kit/broker_watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,9 +78,17 @@ static void evict(void *flow)
     if (f->turns % (TURNS + 1) == 0 && !f->stays_warm) flow_evict(f);
 }
 
-static void evict_from_now_on(struct flow *f)
+struct sim_options flow_sim_options(uint64_t seed)
+{
+    struct sim_options o = sim_options_default(seed);
+    if (getenv("FLOW_EVICTS")) o.window_min_bytes = o.window_max_bytes;   /* an answer that waits for its client is not fetched again */
+    return o;
+}
+
+void flow_start_evicting(struct flow *f)
 {
     if (!getenv("FLOW_EVICTS")) return;
+    broker_watch_warms_disks = true;
     f->evicts = (struct turn_hook){.run = evict, .ctx = f};
     tasks_on_turn_end(rpc_tasks(f->loop), &f->evicts);
 }
@@ -90,7 +100,7 @@ static void begin(struct flow *f)
     struct starting s = {.flow = f, .loop = f->loop};
     sim_call(s.loop, start_broker, &s);
     EXPECT_OK(s.e);
-    evict_from_now_on(f);
+    flow_start_evicting(f);
     f->caller = caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT);
 }
 
@@ -99,9 +109,8 @@ struct flow *flow_start(const char *const *settings) { return flow_start_at(RECO
 struct flow *flow_start_at(const char *advertised, const char *const *settings)
 {
     struct flow *f = must_zero(sizeof *f);
-    struct sim_options o = sim_options_default(1);
+    struct sim_options o = flow_sim_options(1);
     o.start_wall_ms = (int64_t)RECORDED_WALL_S * 1000;
-    if (getenv("FLOW_EVICTS")) o.window_min_bytes = o.window_max_bytes;   /* an answer that waits for its client is not fetched again */
     f->advertised = advertised;
     f->sim = sim_new(&o);
     f->client_loop = sim_loop_new(sim_process_new(f->sim, client_ip));

@@ -15,6 +15,11 @@ add_library(sim_disk STATIC sim_fs.c)
 target_include_directories(sim_disk PUBLIC ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(sim_disk PUBLIC os base)
 
+add_library(broker_watch STATIC broker_watch.c)
+target_link_libraries(broker_watch PUBLIC broker sim_disk)
+target_link_options(broker_watch INTERFACE
+  -Wl,--wrap=broker_new,--wrap=broker_free,--wrap=store_open,--undefined=__wrap_broker_new)
+
 add_library(fake_tasks STATIC fake_tasks.c)
 target_include_directories(fake_tasks PUBLIC ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(fake_tasks PUBLIC base)
@@ -35,5 +40,5 @@ target_link_libraries(object_probe PRIVATE fake_object_store net)
 add_executable(etcd_probe etcd_probe.c)
 target_link_libraries(etcd_probe PRIVATE etcd)
 
-room_test(sim_test SOURCES sim_loop_test.c USES sim)
+room_test(sim_test SOURCES sim_loop_test.c sim_leaks_test.c USES sim)
 room_test(call_kit_test SOURCES call_kit_test.c USES call_kit rpc)

@@ -230,9 +230,9 @@ static void fire_timers(struct sim_loop *l)
 
 /* --- workers and mail --- */
 
-/* All that were given away and whose `done` has not run. Those of a killed process stay here for good, and with them what the process
- * had allocated: left behind, and not leaked. */
-static struct list jobs = {{&jobs.head, &jobs.head}};
+/* Jobs and mail whose callback has not run. Those of a killed process stay here for good, so the leak check passes over the memory that
+ * only their callbacks would free. This is its only exemption. */
+static struct list unfinished = {{&unfinished.head, &unfinished.head}};
 
 struct job {
     struct list_node node;
@@ -284,7 +284,7 @@ static void op_work(struct tasks *t, struct work *w)
     struct sim *s = l->process->sim;
     assert_on_loop(t);
     struct job *j = must_zero(sizeof *j);
-    list_add(&jobs, &j->node);
+    list_add(&unfinished, &j->node);
     list_node_init(&j->ready.node);
     j->ready.run = job_done;
     j->loop = l;
@@ -295,7 +295,7 @@ static void op_work(struct tasks *t, struct work *w)
 }
 
 struct letter {
-    struct list_node loose;
+    struct list_node node;
     struct sim_ready ready;
     struct sim_loop *loop;
     struct mail *mail;
@@ -305,27 +305,22 @@ static void letter_deliver(struct sim_ready *r)
 {
     struct letter *t = LIST_OWNER(r, struct letter, ready);
     struct mail *m = t->mail;
-    sim_loose_free(t);
+    list_remove(&t->node);
+    free(t);
     m->deliver(m);
 }
-
-/* Mail to a killed process stays reachable, like its jobs, so that the leak check passes over its owner. */
-static struct buf undelivered_mail;
 
 /* Letters of one sender arrive in order: all take the same way, straight into the next turn. */
 static void op_post(struct tasks *t, struct mail *m)
 {
     struct sim_loop *l = loop_of_tasks(t);
-    if (!sim_loop_alive(l)) {
-        buf_put(&undelivered_mail, &m, sizeof m);
-        return;
-    }
-    struct letter *letter = sim_loose_new(l->process->sim, sizeof *letter);
+    struct letter *letter = must_zero(sizeof *letter);
+    list_add(&unfinished, &letter->node);
     list_node_init(&letter->ready.node);
     letter->ready.run = letter_deliver;
     letter->loop = l;
     letter->mail = m;
-    sim_ready_add(l, &letter->ready);
+    if (sim_loop_alive(l)) sim_ready_add(l, &letter->ready);
 }
 
 static void op_on_turn_end(struct tasks *t, struct turn_hook *h) { list_add(&loop_of_tasks(t)->hooks, &h->node); }

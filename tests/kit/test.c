@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 enum { TESTS_MAX = 1000 };
 static struct CMUnitTest tests[TESTS_MAX];
@@ -105,8 +106,25 @@ static void begin_log(void)
     if (!getenv("TEST_LOG")) expect_ok(log_open("/dev/null"), "log_open", __FILE__, __LINE__);
 }
 
+/* Unlike a limit on wall time, this one does not depend on the machine's load. */
+static void limit_cpu_time(void)
+{
+    const char *text = getenv("TEST_CPU_SECONDS");
+    struct rlimit limit;
+    int32_t seconds;
+    if (!text) return;
+    if (!slice_to_i32(slice_text(text), &seconds) || seconds <= 0) {
+        fputs("TEST_CPU_SECONDS must be a number above 0\n", stderr);
+        exit(2);
+    }
+    if (getrlimit(RLIMIT_CPU, &limit) || limit.rlim_cur < (rlim_t)seconds) return;
+    limit.rlim_cur = (rlim_t)seconds;
+    setrlimit(RLIMIT_CPU, &limit);
+}
+
 int main(int argc, char **argv)
 {
+    limit_cpu_time();
     begin_log();
     if (argc > 1) cmocka_set_test_filter(argv[1]);
     return _cmocka_run_group_tests("tests", tests, count, NULL, NULL) ? 1 : 0;

@@ -1,20 +1,18 @@
 add_executable(cluster_sim cluster_sim.c cluster.c)
 target_include_directories(cluster_sim PRIVATE ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(cluster_sim PRIVATE sim_clients sim_disk broker namesrv)
+target_link_libraries(cluster_sim PRIVATE sim_clients broker_watch namesrv)
 target_link_options(cluster_sim PRIVATE -Wl,--wrap=random_seed)
 
-# A few seeds under the sanitizers; tests/run sim runs a thousand without. A killed process leaves behind what its workers were
-# busy with, so leaks do not count here.
+# A few seeds under the sanitizers; tests/run sim runs a thousand without.
 foreach(mode sync async)
   add_test(NAME cluster_sim_${mode} COMMAND cluster_sim ${mode} 1 4)
 endforeach()
 add_test(NAME cluster_sim_repeat COMMAND cluster_sim repeat 1)
-set_tests_properties(cluster_sim_sync cluster_sim_async cluster_sim_repeat PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
 
 # A failover group: for its scenarios, and for skylark_sim.
 add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c group_client.c
   group_producer.c group_consumers.c group_faults.c failover_world.c)
-target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
+target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim broker_watch)
 target_link_options(failover_world INTERFACE
   -Wl,--wrap=store_truncate,--wrap=random_seed,--wrap=machine_memory_bytes)
 

@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
 
 enum {
     PRODUCERS = 2, CONSUMERS = 3, CONSUMERS_MAX = 8,
@@ -107,6 +108,8 @@ static bool has_read(void *ctx)
 
 static void begin(struct run *r, uint64_t seed, bool sync_flush)
 {
+    enum { SEED_CPU_SECONDS = 60 };
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS}, NULL);
     struct sim_options options = sim_options_default(seed);
     *r = (struct run){.sim = sim_new(&options), .history = history_new(CLUSTER_BROKERS, CLUSTER_QUEUES)};
     r->cluster = cluster_new(r->sim, r->history, seed, sync_flush);

@@ -1,6 +1,7 @@
 #include "flow/definitions/managed_kit.h"
 
 #include "failover/failover.h"
+#include "flow/eviction.h"
 #include "namesrv/namesrv.h"
 #include "os/scrape.h"
 
@@ -94,6 +95,7 @@ static void start_process(struct managed_replica *r, bool has_etcd)
     if (m->size == 1) set(&f->config, "minInSyncReplicas", "1");
     set_all(&f->config, m->settings);
     sim_call(f->loop, open_server, r);
+    flow_start_evicting(f);
     f->caller = caller_open(m->sim, m->client_loop, r->ip, FLOW_PORT);
 }
 
@@ -282,7 +284,7 @@ static void start_namesrv(struct managed *m)
 struct managed *managed_new(int groups, int size, const char *const *settings)
 {
     struct managed *m = must_alloc(sizeof *m);
-    struct sim_options options = sim_options_default(flow_seeds(1).first);
+    struct sim_options options = flow_sim_options(flow_seeds(1).first);
     *m = (struct managed){.sim = sim_new(&options), .size = size, .settings = settings};
     m->sink = (struct log_sink){.level = LOG_INFO, .line = take_log_line, .ctx = m};
     log_set_sink(&m->sink);

@@ -596,7 +596,10 @@ TEST(moves, a_pop_retry_follows_its_class_through_a_change_of_its_storage_name)
     EXPECT(strstr(m->body, "%RETRY%G%%"));
     EXPECT_EQ(classes_set_mode(b, "warn"), RESPONSE_SUCCESS);
     pass_delay(m);
-    EXPECT_EQ(pop_tags(b, "x").count, 1);
+    /* The classes may merge while the first pop waits for the disk, which moves the retry. */
+    size_t at_once = pop_tags(b, "x").count;
+    sim_run_for(m->sim, LATE_MS);
+    EXPECT_EQ(at_once + pop_tags(b, "x").count, 1);
     managed_free(m);
 }
 

@@ -1,4 +1,4 @@
-room_test(mqtt_flow_test
+flow_program(mqtt_flow_test
   SOURCES move_flow.c mqtt_kit.c placement_flow.c ../definitions/kinds_kit.c ../../sim/mqtt/wire.c
     tier_flow.c ../replication/pair_kit.c ../storage/tier_kit.c
   USES managed_kit mqtt_gateway fake_object_store)

@@ -281,6 +281,8 @@ TEST(front, a_large_reply_of_the_leader_waits_for_memory)
     network->window_min_bytes = network->window_max_bytes = 64 << 10;
     input_budget_init(&input, BUDGET_BYTES, 60000);
     g->all[1].machine->loop->budget = &input;
+    struct world_broker *leader = g->all[0].machine; /* Its reply waits for the socket. */
+    if (leader->evicts.run) tasks_off_turn_end(&leader->loop->tasks, &leader->evicts);
     struct caller *c = connect_consumer(g, 1, "client");
     EXPECT_EQ(code_of(c, begin_send(c, slice_of(body, sizeof body)), 5000), RESPONSE_SUCCESS);
     EXPECT(output_reserve_forwarded(TAKEN_BYTES));

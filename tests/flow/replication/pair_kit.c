@@ -1,5 +1,6 @@
 #include "flow/replication/pair_kit.h"
 
+#include "flow/eviction.h"
 #include "namesrv/namesrv.h"
 #include "os/scrape.h"
 
@@ -30,7 +31,7 @@ struct pair_world *pair_new(void)
 struct pair_world *pair_new_with(const char *settings)
 {
     struct pair_world *w = must_zero(sizeof *w);
-    struct sim_options options = sim_options_default(1);
+    struct sim_options options = flow_sim_options(1);
     w->sim = sim_new(&options);
     w->client_loop = sim_loop_new(sim_process_new(w->sim, PAIR_CLIENT_IP));
     w->names_loop = sim_loop_new(sim_process_new(w->sim, PAIR_NAMES_IP));
@@ -104,6 +105,7 @@ struct flow *pair_start(struct pair_world *w, int node, const char *settings)
     f->process = sim_process_new(w->sim, f->advertised);
     f->loop = sim_loop_new(f->process);
     sim_call(f->loop, start_node, f);
+    flow_start_evicting(f);
     f->caller = caller_open(w->sim, w->client_loop, f->advertised, FLOW_PORT);
     return f;
 }
