@@ -37,8 +37,13 @@ sim_workload(../definitions/clients.c ../definitions/editor.c ../definitions/fau
 sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c)
 sim_workload(devices.c ../mqtt/device.c ../mqtt/device_flows.c ../mqtt/oracle.c
   ../mqtt/oracle_records.c ../mqtt/wire.c USES mqtt_gateway)
+sim_workload(lite.c mirrors.c raw_client.c rules.c)
+sim_workload(canary.c members.c WRAPS heir_continue stranded_begin_round)
+sim_workload(dedup.c WRAPS dedup_table_add dedup_table_find dedup_is_retry dedup_mark_is_copied)
 
 # Operators
 sim_workload(replicas.c)
+sim_workload(announcements.c careless.c careless_bugs.c
+  WRAPS file_keep_values stale_offsets_redirect loss_add_change)
 sim_workload(resizing.c WRAPS cut_backlog_ask layout_check_send backlog_measure
   handle_move_messages handle_mqtt_copy handle_mqtt_hand_over handle_broadcast_consumers)

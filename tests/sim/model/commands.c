@@ -14,6 +14,7 @@ struct command {
     FILE *stream;
     char *output;
     size_t output_bytes;
+    char **out_output; /* gets a copy at the end, unless it is NULL */
     bool has_ended;
     enum admin_status status;
 };
@@ -25,11 +26,20 @@ static void on_ended(void *ctx, enum admin_status status)
     c->status = status;
 }
 
+static err_t read_file(const char *path, struct slice *out)
+{
+    const char *text = model_current()->file_text;
+    if (!text) return err_new(ERR_IO, "%s does not exist", path);
+    *out = slice_text(text);
+    return NULL;
+}
+
 static void start(void *ctx)
 {
     struct command *c = ctx;
     struct admin_call call = {.loop = c->model->tool_loop,
                               .namesrv = GROUP_NAMESRV,
+                              .read_file = read_file,
                               .out = c->stream,
                               .err = c->stream,
                               .done = on_ended,
@@ -76,6 +86,7 @@ static bool finish(struct command *c, bool must_succeed)
     if (m->groups[0]->prints_log) fputs(c->output, stderr);
     bool succeeded = c->has_ended && c->status == ADMIN_FINE;
     if (!c->has_ended || (must_succeed && !succeeded)) report_stuck(c);
+    if (c->out_output) *c->out_output = must_strdup(c->output);
     free(c->output);
     free(c);
     return succeeded;
@@ -84,6 +95,15 @@ static bool finish(struct command *c, bool must_succeed)
 bool command_finish(struct command *c)
 {
     return finish(c, false);
+}
+
+char *command_output(struct model *m, const char *line, bool *out_succeeded)
+{
+    char *output = NULL;
+    struct command *c = command_start(m, line);
+    c->out_output = &output;
+    *out_succeeded = command_finish(c);
+    return output;
 }
 
 void command_run(struct model *m, const char *format, ...)

@@ -66,6 +66,7 @@ struct model {
     struct sim_process *tool_process, *client_process;
     struct active_workload active[WORKLOADS_MAX];
     int active_count;
+    const char *file_text; /* of any file that a command reads; NULL: there is none */
 
     bool has_faults;
     bool may_pause; /* Sends may fail or be slow even without faults. */
@@ -99,7 +100,6 @@ static inline int model_draw(struct model *m, int limit)
 struct run_result model_run(const struct run_options *options);
 /* Returns the running model, for functions that the linker wraps. */
 struct model *model_current(void);
-bool bug_is_planted(const char *name);
 /* Returns a workload's state, or NULL if this run does not have the workload. */
 void *model_state(struct model *m, const char *workload);
 /* Returns whether the run has what `percent` of the seeds have. Only the seed, the name, --with and
@@ -134,10 +134,15 @@ struct replica_group *cluster_any_group(struct model *m);
 struct command *command_start(struct model *m, const char *line);
 /* Waits for the end of the command, frees it, and returns whether its status was 0. */
 bool command_finish(struct command *c);
+/* Runs a command once, and returns what it printed, for free(). */
+char *command_output(struct model *m, const char *line, bool *out_succeeded);
 /* Runs a command; after faults, again until it succeeds. */
 void command_run(struct model *m, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* library.c */
+/* Opens a remoting client of another cluster. */
+struct sky_client *library_open_at(struct model *m, struct loop *loop, const char *name,
+                                   const char *namesrv);
 /* Takes `e`, which is a violation. */
 void library_check(struct model *m, struct sky_error *e);
 struct sky_client *library_open(struct model *m, struct loop *loop, const char *name, bool grpc);

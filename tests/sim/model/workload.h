@@ -38,6 +38,8 @@ struct planted_bug {
     const char *rule;   /* how the violation begins; NULL: any but "stuck" and "crash" */
 };
 
+bool bug_is_planted(const char *name);
+
 struct workload {
     const char *name;
     int percent;          /* of the seeds of the preset "mixed" have it; 0: only if it is named */

@@ -1,0 +1,25 @@
+/* consumers.h: libskylark consumers that a workload adds to those of the history's readers. */
+#ifndef SKYLARK_TESTS_SIM_MODEL_CONSUMERS_H
+#define SKYLARK_TESTS_SIM_MODEL_CONSUMERS_H
+
+#include "sim/model/model.h"
+
+struct consumer_kind {
+    bool is_simple; /* else a push consumer */
+    bool uses_grpc;
+    bool sends_back;     /* It retries messages as their treatment says. */
+    const char *sql;     /* NULL: no filter */
+    const char *topic;   /* with copies, which it reads in place of the reader's topics; or NULL */
+    const char *namesrv; /* of another cluster, or NULL */
+    const char *feature; /* for model_use() with each message, or NULL */
+};
+
+/* Adds a member to the reader's group. It goes online with the next step. */
+struct consumer *consumer_add(struct model *m, int reader, struct consumer_kind kind);
+/* A consumer that is switched off stays offline, also at the end of a run. Switching off waits. */
+void consumer_switch(struct consumer *c, bool on);
+bool consumer_is_on(const struct consumer *c);
+/* Makes a push consumer stop or resume its pulls. It keeps its offsets in memory. */
+void consumer_suspend(struct consumer *c, bool suspended);
+
+#endif

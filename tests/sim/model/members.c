@@ -1,0 +1,123 @@
+/* members.c: groups with several consumers, with gRPC consumers, and with changing kinds. */
+#include "broker/classes/classes_state.h"
+#include "sim/model/consumers.h"
+
+enum { SHARED_READERS = PLAIN_POP + 1, EXTRA_MEMBERS = 2 * SHARED_READERS, ROLLOUT_MS = 2000 };
+
+/* --- further members of the shared groups --- */
+
+struct extra_members {
+    struct consumer *each[EXTRA_MEMBERS];
+};
+
+/* A queue that changes its owner is read again from the last commit. */
+static void add_members(struct model *m, void *state)
+{
+    struct extra_members *all = state;
+    m->history.readers[PLAIN_PULL].may_repeat = true;
+    for (int i = 0; i < EXTRA_MEMBERS; i++) {
+        int reader = i % SHARED_READERS;
+        struct consumer_kind kind = {.is_simple = m->history.readers[reader].pops,
+                                     .sends_back = reader == PLAIN_PULL,
+                                     .feature = "second-member"};
+        all->each[i] = consumer_add(m, reader, kind);
+        consumer_switch(all->each[i], model_draw(m, 2));
+    }
+}
+
+static void scale_groups(struct model *m, void *state)
+{
+    struct extra_members *all = state;
+    for (int i = 0; i < SHARED_READERS; i++) {
+        struct consumer *c = all->each[model_draw(m, EXTRA_MEMBERS)];
+        m->busy_until_ms = sim_now_ms(m->sim) + ROLLOUT_MS;
+        consumer_switch(c, !consumer_is_on(c));
+        model_run_for(m, model_draw(m, ROLLOUT_MS));
+    }
+}
+
+const struct workload members_workload = {
+    .name = "members",
+    .state_bytes = sizeof(struct extra_members),
+    .start = add_members,
+    .operations = (const struct operation[]){{"scale-groups", scale_groups}, {0}},
+    .features = NAMES("second-member"),
+};
+
+/* --- consumers behind the proxy --- */
+
+static void add_grpc_groups(struct model *m, void *state)
+{
+    static const struct reader_group groups[] = {
+        {"plain-grpc", PLAIN_TOPICS, .pops = true},
+        {"ordered-grpc", 1 << TOPIC_FIFO, .pops = true, .is_ordered = true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        struct consumer_kind kind = {model_draw(m, 2), .uses_grpc = true, .feature = "grpc-receive"};
+        command_run(m, "group create %s --consume-message-orderly %s", groups[i].name,
+                    groups[i].is_ordered ? "true" : "false");
+        consumer_add(m, history_add_reader(&m->history, &groups[i]), kind);
+    }
+}
+
+const struct workload grpc_consumers_workload = {
+    .name = "grpc-consumers",
+    .start = add_grpc_groups,
+    .features = NAMES("grpc-receive"),
+};
+
+/* --- a group whose application is replaced by one of the other kind --- */
+
+struct changing_group {
+    int reader;
+    struct consumer *pulling, *popping;
+    bool has_changed;
+};
+
+static void add_changing_group(struct model *m, void *state)
+{
+    struct changing_group *g = state;
+    struct reader_group group = {"changing", PLAIN_TOPICS, model_draw(m, 2), .may_repeat = true};
+    g->reader = history_add_reader(&m->history, &group);
+    g->pulling = consumer_add(m, g->reader, (struct consumer_kind){.sends_back = true});
+    g->popping = consumer_add(m, g->reader, (struct consumer_kind){.is_simple = true});
+    consumer_switch(group.pops ? g->pulling : g->popping, false);
+}
+
+static void change_kind(struct model *m, void *state)
+{
+    struct changing_group *g = state;
+    bool *pops = &m->history.readers[g->reader].pops;
+    consumer_switch(*pops ? g->popping : g->pulling, false);
+    model_run_for(m, model_draw(m, ROLLOUT_MS));
+    *pops = !*pops;
+    consumer_switch(*pops ? g->popping : g->pulling, true);
+    g->has_changed = true;
+}
+
+static void note_changed_receipt(struct model *m, void *state, struct send *s, int reader,
+                                 const struct sky_message *message)
+{
+    const struct changing_group *g = state;
+    (void)message;
+    if (g->has_changed && reader == g->reader) model_use(m, "changed-kind", s);
+}
+
+__typeof__(stranded_begin_round) __real_stranded_begin_round, __wrap_stranded_begin_round;
+
+/* Release 0.3.0 left retries where the former consumers had read them. */
+void __wrap_stranded_begin_round(struct broker *b)
+{
+    if (!bug_is_planted("retries-stranded")) __real_stranded_begin_round(b);
+}
+
+const struct workload changing_group_workload = {
+    .name = "changing-group",
+    .state_bytes = sizeof(struct changing_group),
+    .start = add_changing_group,
+    .on_receive = note_changed_receipt,
+    .operations = (const struct operation[]){{"change-kind", change_kind}, {0}},
+    .bugs = (const struct planted_bug[]){{"retries-stranded", "mixed", "lost: changing"}, {0}},
+    .features = NAMES("changed-kind"),
+};
