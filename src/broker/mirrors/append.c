@@ -50,6 +50,7 @@ struct draft {
     int64_t next; /* The position's, after the records so far. */
     int64_t allowance;
     bool has_light_queues;
+    bool awaits_listing; /* The next record is pulled again after a pause. */
 };
 
 static struct passage *passages_of(const struct append *append, size_t *out_count)
@@ -153,10 +154,21 @@ static bool has_original(const struct draft *draft, const struct mark *mark)
     return false;
 }
 
-/* Decides by the path of a record that a mirror has copied before (invariant MR7). */
-static err_t judge_path(const struct draft *draft, const struct mark *mark, struct passage *passage)
+/* Returns the longest wait among the ids of a path, as home_await_listing() does. */
+static int64_t await_listing(struct mirrors *mirrors, struct slice path)
 {
-    const struct mirrors *mirrors = draft->stream->topic->source->mirror->owner;
+    int64_t longest_ms = -1;
+    for (struct slice id; path.n && slice_split(&path, '.', &id);) {
+        int64_t waited_ms = home_await_listing(mirrors, id);
+        if (waited_ms > longest_ms) longest_ms = waited_ms;
+    }
+    return longest_ms;
+}
+
+/* Decides by the path of a record that a mirror has copied before (invariant MR7). */
+static err_t judge_path(struct draft *draft, const struct mark *mark, struct passage *passage)
+{
+    struct mirrors *mirrors = draft->stream->topic->source->mirror->owner;
     struct slice rest = mark->path, id = SLICE("");
     size_t hops = 0;
     for (; rest.n && slice_split(&rest, '.', &id); hops++) {
@@ -171,7 +183,9 @@ static err_t judge_path(const struct draft *draft, const struct mark *mark, stru
     }
     if (passage->kind != PASSAGE_COPY) return NULL;
     if (hops >= MARK_HOPS_MAX) passage->kind = PASSAGE_LOST;
-    if (!home_lacks_id(mirrors, SLICE(""))) return NULL;
+    int64_t waited_ms = hops > MARK_HOPS_MAX ? -1 : await_listing(mirrors, mark->path);
+    draft->awaits_listing = waited_ms >= 0;
+    if (waited_ms < SOURCE_TIMEOUT_MS && !home_lacks_id(mirrors, SLICE(""))) return NULL;
     return err_new(ERR_NOT_AVAILABLE, "a message may have come from a broker of this cluster that "
                                       "has not answered yet; check that all brokers are up");
 }
@@ -226,7 +240,7 @@ static err_t add_record(struct draft *draft, struct append *append, const struct
     err_t e = mark_read(record, &earlier) ? judge_path(draft, &earlier, &passage)
                                           : check_retry(draft, record);
     if (!e && passage.kind == PASSAGE_COPY) e = check_storable(draft, record);
-    if (e) return e;
+    if (e || draft->awaits_listing) return e;
     if (passage.source > draft->next && !stream->topic->is_compacted) {
         draft->mark.gaps += passage.source - draft->next;
     }
@@ -262,7 +276,7 @@ static err_t add_records(struct draft *draft, struct append *append, struct slic
         bool is_known = record.queue_offset < draft->next && !stream->copies_all &&
                         record.store_ms <= stream->position->last_store_ms;
         e = is_known ? NULL : add_record(draft, append, &record);
-        if (e) return e;
+        if (e || draft->awaits_listing) return e;
         append->cursor = end;
     }
     return NULL;

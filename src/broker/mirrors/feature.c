@@ -126,6 +126,7 @@ static err_t close_mirrors(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
     map_done_with(&feature_mirrors(b)->siblings, free);
+    map_done_with(&feature_mirrors(b)->strangers, free);
     return NULL;
 }
 

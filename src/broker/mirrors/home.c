@@ -2,10 +2,11 @@
 #include "broker/mirrors/mirrors.h"
 
 #include "broker/cluster_client.h"
+#include "broker/definitions/definitions.h"
 
 #include <stdlib.h>
 
-enum { REFRESH_MS = 30000, RETRY_MS = 1000, SIBLINGS_MAX = 1024 };
+enum { REFRESH_MS = 30000, RETRY_MS = 1000, SIBLINGS_MAX = 1024, STRANGERS_MAX = 4096 };
 
 struct sibling_request {
     struct mirrors *mirrors;
@@ -30,6 +31,22 @@ bool home_lacks_id(const struct mirrors *mirrors, struct slice broker)
         if (!id[0] && (!broker.n || slice_eq(broker, entry->key))) return true;
     }
     return !mirrors->has_listed_siblings;
+}
+
+int64_t home_await_listing(struct mirrors *mirrors, struct slice id)
+{
+    int64_t now_ms = tasks_mono_ms(mirrors->broker->tasks);
+    if (!store_id_is_valid(id) || !broker_name_servers(mirrors->broker)->count) return -1;
+    int64_t *seen_ms = map_get(&mirrors->strangers, id);
+    if (!seen_ms) {
+        if (mirrors->strangers.count == STRANGERS_MAX) map_done_with(&mirrors->strangers, free);
+        seen_ms = must_alloc(sizeof *seen_ms);
+        *seen_ms = now_ms;
+        map_put(&mirrors->strangers, id, seen_ms);
+    }
+    if (mirrors->listed_ms > *seen_ms) return -1;
+    mirrors->siblings_due_ms = now_ms;
+    return now_ms - *seen_ms;
 }
 
 static void end_request(struct mirrors *mirrors)
@@ -83,15 +100,20 @@ static void forget_unanswered(struct mirrors *mirrors)
     }
 }
 
+/* A group that is down is missing from the name servers' list. */
+static void ask_if_unlisted(void *ctx, struct slice name)
+{
+    struct mirrors *mirrors = ctx;
+    if (!map_get(&mirrors->siblings, name)) ask_sibling(mirrors, name);
+}
+
 static void ask_targets(struct mirrors *mirrors)
 {
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&mirrors->all, &at));) {
         const struct mirror_names *targets = &((struct mirror *)entry->value)->spec.targets;
-        for (size_t i = 0; i < targets->count; i++) {
-            if (map_get(&mirrors->siblings, targets->items[i])) continue;
-            ask_sibling(mirrors, targets->items[i]);
-        }
+        for (size_t i = 0; i < targets->count; i++)
+            ask_if_unlisted(mirrors, targets->items[i]);
     }
 }
 
@@ -106,6 +128,8 @@ static void on_cluster(void *ctx, err_t e, const struct cluster_view *view)
             ask_sibling(mirrors, broker->name);
         }
         ask_targets(mirrors);
+        definitions_each_member(mirrors->broker, ask_if_unlisted, mirrors);
+        mirrors->listed_ms = mirrors->listing_ms;
         mirrors->has_listed_siblings = true;
     }
     err_drop(e, "the name server is asked again");
@@ -122,5 +146,6 @@ void home_refresh(struct mirrors *mirrors)
         return;
     }
     mirrors->sibling_requests++;
+    mirrors->listing_ms = tasks_mono_ms(b->tasks);
     name_servers_list_brokers(broker_name_servers(b), SOURCE_TIMEOUT_MS, on_cluster, mirrors);
 }

@@ -45,6 +45,8 @@ struct mirrors {
     bool has_listed_siblings;
     size_t sibling_requests;
     int64_t siblings_due_ms;
+    int64_t listing_ms, listed_ms; /* When the last listing began, and the last that succeeded. */
+    struct map strangers;          /* Any other store id -> int64_t: when it was first seen. */
 };
 
 /* A mirror's progress as of one moment. */
@@ -246,6 +248,9 @@ void recovery_cancel(struct recovery *recovery);
 void home_refresh(struct mirrors *mirrors);
 /* Returns whether a store id is that of a broker of this cluster. */
 bool home_has_id(const struct mirrors *mirrors, struct slice id);
+/* An unknown store id may be that of a new broker. Returns for how long it has waited for a later
+ * listing of the cluster, or -1 once there is one. */
+int64_t home_await_listing(struct mirrors *mirrors, struct slice id);
 /* Returns whether the id of the named broker, or with an empty name of any broker, is missing. */
 bool home_lacks_id(const struct mirrors *mirrors, struct slice broker);
 

@@ -523,6 +523,22 @@ TEST(mirror, a_ring_of_three_clusters_has_each_message_once_everywhere)
     world_free(two.world);
 }
 
+TEST(mirror, the_messages_of_a_new_broker_do_not_come_back)
+{
+    struct two two = two_with("", "");
+    start_mirror(&two, "");
+    mirror_create(two.east, WEST_NAMESRV, "");
+    mirror_await_caught_up(two.east);
+    struct flow *added = world_start(two.world, EAST, "east-b", "");
+    flow_make_topic(added, "T", 2);
+    send_numbered(added, "T", 0, "b", 0, 2);
+    mirror_await(two.west, "copied", "2");
+    send_numbered(two.west, "T", 0, "w", 0, 1);
+    mirror_await_caught_up(two.east);
+    EXPECT_TEXT(queue_bodies(two.east, "T", 0), "w0");
+    world_free(two.world);
+}
+
 TEST(mirror, its_own_cluster_is_no_source)
 {
     struct two two = two_with("", "");
