@@ -47,6 +47,7 @@ void sky_message_free(struct sky_message *m)
     if (m->arrival) {
         free(m->arrival->handle);
         free(m->arrival->pop_topic);
+        free(m->arrival->stored_by);
     }
     map_done_with(&m->properties, free);
     free(m->opened);
@@ -219,7 +220,7 @@ struct sky_message *message_copy_to(const struct sky_message *m, const char *top
 enum { OPENED_MAX_BYTES = 64 << 20 };
 
 const char *sky_message_id(const struct sky_message *m) { return m->arrival ? m->arrival->id : NULL; }
-const char *sky_message_broker(const struct sky_message *m) { return m->arrival ? m->arrival->broker : NULL; }
+const char *sky_message_broker(const struct sky_message *m) { return m->arrival ? m->arrival->stored_by ?: m->arrival->broker : NULL; }
 int32_t sky_message_queue_id(const struct sky_message *m) { return m->arrival ? m->arrival->queue_id : -1; }
 int64_t sky_message_queue_offset(const struct sky_message *m) { return m->arrival ? m->arrival->queue_offset : -1; }
 int64_t sky_message_born_ms(const struct sky_message *m) { return m->arrival ? m->arrival->born_ms : 0; }

@@ -16,6 +16,7 @@
 struct arrival {
     char *id;                    /* UNIQ_KEY, else its offset id */
     char *broker;
+    char *stored_by;             /* A proxy may pop another broker than the one that was asked for; else NULL. */
     char *born_host;
     char *handle, *pop_topic; /* of a popped message: its receipt handle, and the topic as servers name it; else NULL */
     struct addr store_host;      /* the broker whose log log_offset is in */

@@ -3,6 +3,7 @@
 
 #include "codec/body/body_topic_config.h"
 #include "codec/bytes/compress.h"
+#include "codec/handle/receipt_handle.h"
 #include "codec/stored/properties.h"
 
 enum { ADDRESSES_MAX = 256 };
@@ -208,6 +209,9 @@ struct sky_message *v2_message_read(const struct v2_message *m, struct slice top
     if (p->receipt_handle.n) {
         out->arrival->handle = must_dup(p->receipt_handle);
         out->arrival->pop_topic = must_dup(topic);
+        struct receipt_handle handle;
+        if (receipt_handle_parse(p->receipt_handle, &handle) && handle.broker.n && !slice_eq(handle.broker, slice_text(broker)))
+            out->arrival->stored_by = must_dup(handle.broker);
     }
     return out;
 }

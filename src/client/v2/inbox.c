@@ -155,7 +155,8 @@ static void hand_over(struct inbox *b, const struct pop_query *q, pop_received *
         struct pop_lease lease = pop_lease_of(b->member, h->items[i].message);
         if (renew) pop_v2.change_invisible(b->member, &lease, q->invisible_ms, false, on_renewed, &h->items[i]);
     }
-    if (count == left) inbox_empty(b);
+    /* The rest of an ordered batch must wait until these are acknowledged, as it does at the broker. */
+    if (count == left || party_of(b->member)->is_fifo) inbox_empty(b);
     handover_settle(h);
 }
 

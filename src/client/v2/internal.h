@@ -26,6 +26,7 @@ struct party {
     struct list polls;
     size_t exchanges;
     bool leaving;
+    bool is_fifo; /* A proxy has said that the group is ordered. */
     struct timer gone;
 };
 

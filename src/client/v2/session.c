@@ -112,6 +112,7 @@ static void on_settings(struct session *s, const struct v2_settings *settings)
     s->ready = true;
     s->pause_ms = 0;
     s->fifo = settings->subscription && settings->subscription->fifo;
+    party_of(member_of(s))->is_fifo = s->fifo;
     timer_stop(client_of(s)->tasks, &s->timer);
     release_waiting(s, NULL);
 }

@@ -61,9 +61,21 @@ static void add_grpc_groups(struct model *m, void *state)
     }
 }
 
+/* The proxy may pop another broker than the client has asked for. A handle names the right one. */
+static void check_broker(struct model *m, void *state, struct send *s, int reader,
+                         const struct sky_message *message)
+{
+    const char *handle = sky_message_receipt_handle(message);
+    (void)state;
+    if (handle && !strstr(handle, sky_message_broker(message)))
+        ledger_fail(m->ledger, "wrong: %s takes message %s for one of %s",
+                    m->history.readers[reader].name, s->id, sky_message_broker(message));
+}
+
 const struct workload grpc_consumers_workload = {
     .name = "grpc-consumers",
     .start = add_grpc_groups,
+    .on_receive = check_broker,
     .features = NAMES("grpc-receive"),
 };
 
