@@ -133,6 +133,8 @@ static void commit_offsets(void *ctx)
                                 .binary = true};
         int64_t *highest = &p->client.ledger->highest_commit[id];
         if (header.commit_offset > *highest) *highest = header.commit_offset;
+        log_info("sim.commit queue=%d offset=%" PRId64 " host=%s", id, header.commit_offset,
+                 p->client.target->ip);
         group_client_request(&p->client, &r);
     }
     timer_start(p->client.tasks, &p->commit, COMMIT_MS);

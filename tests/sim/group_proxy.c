@@ -12,6 +12,8 @@ enum { GRPC_PORT = 8081 };
 struct group_proxy {
     struct ledger *ledger;
     struct config config;
+    struct sim_process *process;
+    uint64_t starts;
     struct loop *loop;
     struct metrics metrics;
     struct proxy *proxy;
@@ -26,7 +28,7 @@ static void start(void *ctx)
                               .config = &p->config,
                               .namesrv_addr = GROUP_NAMESRV,
                               .metrics = &p->metrics,
-                              .seed = 1,
+                              .seed = ++p->starts,
                               .port = GRPC_PORT};
     struct grpc_options options = grpc_options_default();
     struct addr at = {.port = GRPC_PORT};
@@ -39,14 +41,20 @@ static void start(void *ctx)
     err_free(e);
 }
 
+static void start_process(struct group_proxy *p)
+{
+    p->process = sim_process_new(p->ledger->sim, GROUP_PROXY_IP);
+    p->loop = sim_loop_new(p->process);
+    sim_call(p->loop, start, p);
+}
+
 struct group_proxy *group_proxy_new(struct ledger *ledger)
 {
     struct group_proxy *p = must_zero(sizeof *p);
     p->ledger = ledger;
-    p->loop = sim_loop_new(sim_process_new(ledger->sim, GROUP_PROXY_IP));
     config_init(&p->config, CONFIG_PROXY);
     replica_group_share_security(&p->config);
-    sim_call(p->loop, start, p);
+    start_process(p);
     return p;
 }
 
@@ -55,6 +63,14 @@ static void stop(void *ctx)
     struct group_proxy *p = ctx;
     grpc_server_close(p->server);
     proxy_free(p->proxy);
+}
+
+/* Freeing the proxy has no effect on a dead loop. */
+void group_proxy_restart(struct group_proxy *p)
+{
+    sim_process_kill(p->process);
+    stop(p);
+    start_process(p);
 }
 
 void group_proxy_free(struct group_proxy *p)

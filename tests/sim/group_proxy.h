@@ -7,8 +7,10 @@
 #define GROUP_PROXY_IP "10.0.2.1"
 #define GROUP_PROXY GROUP_PROXY_IP ":8081"
 
-/* Call both from outside of a turn. A failed start is a violation. */
+/* Call these from outside of a turn. A failed start is a violation. */
 struct group_proxy *group_proxy_new(struct ledger *ledger);
 void group_proxy_free(struct group_proxy *p);
+/* Kills the proxy, and starts another at once. */
+void group_proxy_restart(struct group_proxy *p);
 
 #endif

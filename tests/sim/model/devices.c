@@ -16,6 +16,7 @@ enum {
 struct devices {
     struct model *model;
     struct config config;
+    struct sim_process *processes[GATEWAYS];
     struct gateway *gateways[GATEWAYS];
     struct oracle oracle;
     struct device each[DEVICES];
@@ -105,6 +106,30 @@ static void verify(struct model *m, void *state)
     model_count(m, "MQTT messages", all->oracle.count);
 }
 
+static void start_gateway(struct devices *all, int index)
+{
+    struct model *m = all->model;
+    all->processes[index] = sim_process_new(m->sim, gateway_ips[index]);
+    struct gateway_options o = {.loop = sim_loop_new(all->processes[index]),
+                                .config = &all->config,
+                                .at = {.port = GATEWAY_PORT},
+                                .namesrv_addr = GROUP_NAMESRV};
+    err_t e = gateway_new(&o, &all->gateways[index]);
+    if (e) ledger_fail(m->ledger, "stuck: a gateway does not start: %s", err_text(e));
+    err_free(e);
+}
+
+static bool kill_gateway(struct model *m, struct replica_group *g)
+{
+    struct devices *all = model_state(m, "devices");
+    int index = model_draw(m, GATEWAYS);
+    (void)g;
+    sim_process_kill(all->processes[index]);
+    gateway_free(all->gateways[index]);
+    start_gateway(all, index);
+    return true;
+}
+
 static void start(struct model *m, void *state)
 {
     struct devices *all = state;
@@ -113,15 +138,8 @@ static void start(struct model *m, void *state)
     all->oracle.ledger = m->ledger;
     config_init(&all->config, CONFIG_PROXY);
     replica_group_share_security(&all->config);
-    for (int i = 0; i < GATEWAYS; i++) {
-        struct gateway_options o = {.loop = sim_loop_new(sim_process_new(m->sim, gateway_ips[i])),
-                                    .config = &all->config,
-                                    .at = {.port = GATEWAY_PORT},
-                                    .namesrv_addr = GROUP_NAMESRV};
-        err_t e = gateway_new(&o, &all->gateways[i]);
-        if (e) ledger_fail(m->ledger, "stuck: a gateway does not start: %s", err_text(e));
-        err_free(e);
-    }
+    for (int i = 0; i < GATEWAYS; i++)
+        start_gateway(all, i);
     for (int i = 0; i < DEVICES; i++) {
         all->oracle.sessions[i].group = i == SHARER ? 0 : NO_GROUP;
         device_init(&all->each[i], i, &all->oracle, loop);
@@ -154,6 +172,7 @@ const struct workload devices_workload = {
     .step = step,
     .stop = stop,
     .settle = verify,
+    .faults = (const struct fault[]){{"kill-gateway", 12, kill_gateway}, {0}},
     .events = NAMES("MQTT messages"),
     .features = NAMES("mqtt"),
 };

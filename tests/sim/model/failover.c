@@ -239,7 +239,7 @@ const struct preset failover_preset = {
     .workloads = "failover",
     .faults = "part-replicas,part-from-etcd,part-from-group,isolate-host,slow-link,cut-connections,"
               "flip-stream,crash-host,crash-group,crash-in-write,stop-host,freeze-host,clock-step,"
-              "slow-disk,full-disk,hit-etcd,obscure-swaps",
+              "slow-disk,full-disk,disk-error,hit-etcd,obscure-swaps",
     .run = run,
     .covering_seeds = 200,
     .quick_seeds = 40,

@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-enum { BUSY_MS = 400, STEPS_PER_FAULT = 100, KINDS_PERCENT = 60, TRIES = 4 };
+enum { BUSY_MS = 400, STEPS_PER_FAULT = 100, KINDS_PERCENT = 60, TRIES = 4, STORM_FACTOR = 5 };
 
 static void choose(struct model *m, const struct fault *f, bool is_named)
 {
@@ -18,6 +18,7 @@ static void choose(struct model *m, const struct fault *f, bool is_named)
 
 void faults_choose(struct model *m)
 {
+    m->fault_factor = model_chooses(m, "storm", 20) ? STORM_FACTOR : 1;
     if (!m->has_faults) return;
     for (const struct fault *f = common_faults; f->name; f++)
         choose(m, f, names_have(m->options.preset->faults, f->name));
@@ -59,7 +60,7 @@ static void inject_soon(struct model *m)
 void faults_begin_phase(struct model *m, int most)
 {
     if (!m->has_faults) return;
-    m->faults_left = model_draw(m, most);
+    m->faults_left = model_draw(m, most * m->fault_factor);
     inject_soon(m);
     consumers_disturb(m);
 }
@@ -75,7 +76,7 @@ void faults_run_step(struct model *m)
     bool has_commit = sim_run_until(m->sim, has_new_commit, m, STEP_MS);
     m->commits_seen = fake_etcd_counts(m->groups[0]->etcd).commit_requests;
     if (has_commit) m->busy_until_ms = sim_now_ms(m->sim) + BUSY_MS;
-    if (!m->faults_left || model_draw(m, has_commit ? 4 : STEPS_PER_FAULT)) return;
+    if (!m->faults_left || model_draw(m, has_commit ? 4 : STEPS_PER_FAULT / m->fault_factor)) return;
     m->faults_left--;
     inject_soon(m);
 }

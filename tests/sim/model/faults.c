@@ -225,6 +225,7 @@ static bool hit_group(struct model *m, struct replica_group *g)
 static void repair_disk(void *host)
 {
     struct host *h = host;
+    sim_fs_heal(h->disk);
     sim_fs_set_space(h->disk, -1);
     if (h->process) sim_process_delay_work(h->process, 0);
 }
@@ -247,6 +248,17 @@ static bool fill_disk(struct model *m, struct replica_group *g)
     log_info("sim.full_disk host=%s", h->ip);
     sim_fs_set_space(h->disk, 0);
     sim_after(m->sim, faults_draw_ms(m), repair_disk, h);
+    return true;
+}
+
+static bool fail_disk_call(struct model *m, struct replica_group *g)
+{
+    static const unsigned calls[] = {SIM_WRITE, SIM_OPEN, SIM_SPACE | SIM_NAME};
+    struct host *h = faults_draw_host(m, g);
+    unsigned call = calls[model_draw(m, 3)];
+    if (!h->process) return false;
+    log_info("sim.disk_error host=%s calls=%u", h->ip, call);
+    sim_fs_fail(h->disk, call, 1 + (uint64_t)model_draw(m, 10), false, ERR_IO);
     return true;
 }
 
@@ -300,6 +312,7 @@ const struct fault common_faults[] = {
     {"hit-group", 10, hit_group},
     {"slow-disk", 6, slow_disk},
     {"full-disk", 4, fill_disk},
+    {"disk-error", 8, fail_disk_call},
     {"hit-etcd", 10, hit_etcd},
     {"obscure-swaps", 6, obscure_swaps},
     {"replace-namesrv", 8, replace_namesrv},

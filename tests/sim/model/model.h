@@ -79,6 +79,7 @@ struct model {
 
     const struct fault *faults[FAULTS_MAX]; /* that this seed has */
     int fault_count;
+    int fault_factor; /* Some seeds have several times as many faults. */
     int faults_left; /* in this operation */
     int commits_seen;
     bool may_swap_late; /* A fault may have held up a change of a group's record in etcd. */
@@ -176,7 +177,7 @@ void faults_heal(struct model *m);
 void faults_choose(struct model *m);
 /* Begins one of the seed's faults now, unless the model is ending. It fits sim_after(). */
 void faults_inject(void *model);
-/* Plans between one and `most` faults, if the seed has any. */
+/* Plans between one and `most` times `fault_factor` faults, if the seed has any. */
 void faults_begin_phase(struct model *m, int most);
 /* Runs the simulation for one step, in which faults may begin. */
 void faults_run_step(struct model *m);

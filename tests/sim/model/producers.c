@@ -164,6 +164,14 @@ static void stop(struct model *m, void *state)
     group_proxy_free(all->proxy);
 }
 
+static bool kill_proxy(struct model *m, struct replica_group *g)
+{
+    struct producers *all = model_state(m, "producers");
+    (void)g;
+    group_proxy_restart(all->proxy);
+    return true;
+}
+
 const struct workload producers_workload = {
     .name = "producers",
     .percent = 100,
@@ -172,5 +180,6 @@ const struct workload producers_workload = {
     .step = step,
     .stop = stop,
     .settle = settle,
+    .faults = (const struct fault[]){{"kill-proxy", 8, kill_proxy}, {0}},
     .features = NAMES("grpc-send", "transaction"),
 };

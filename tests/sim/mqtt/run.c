@@ -206,7 +206,7 @@ const struct preset mqtt_preset = {
     .name = "mqtt",
     .workloads = "mqtt",
     .faults = "part-from-group,slow-link,cut-connections,hang-connection,crash-host,crash-in-write,"
-              "stop-host,slow-disk,full-disk",
+              "stop-host,slow-disk,full-disk,disk-error",
     .run = run,
     .covering_seeds = 60,
     .quick_seeds = 24,
