@@ -7,7 +7,9 @@
 enum {
     POLL_MS = 10,
     COMMAND_TIMEOUT_MS = 15000,
-    OFFSETS_SETTLE_MS = 1500, /* for a commit, and for its way into the log */
+    /* For a long poll, a commit, and its way into the log. A new leader may ignore a consumer's
+     * commits until it has answered a pull (TB1 in src/broker/breaks/README.md). */
+    OFFSETS_SETTLE_MS = 3500,
 };
 
 void world_init(struct world *w, struct ledger *ledger, const struct replica_group_options *options,
