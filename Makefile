@@ -59,7 +59,7 @@ coverage:
 	status=0; \
 	tests/run --build build/coverage sim || status=1; \
 	FEW_SEEDS=1 tests/run --build build/coverage --full unit cli 'system/[!p]*' security/matrix \
-		mqtt/conformance mqtt/clients mqtt/bad_input || status=1; \
+		mqtt/conformance mqtt/clients mqtt/bad_input console/api java/controller_group || status=1; \
 	tools/coverage build/coverage && exit $$status
 
 release: configure-release
