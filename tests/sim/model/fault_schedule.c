@@ -76,7 +76,8 @@ void faults_run_step(struct model *m)
     bool has_commit = sim_run_until(m->sim, has_new_commit, m, STEP_MS);
     m->commits_seen = fake_etcd_counts(m->groups[0]->etcd).commit_requests;
     if (has_commit) m->busy_until_ms = sim_now_ms(m->sim) + BUSY_MS;
-    if (!m->faults_left || model_draw(m, has_commit ? 4 : STEPS_PER_FAULT / m->fault_factor)) return;
+    if (!m->faults_left || model_draw(m, has_commit ? 4 : STEPS_PER_FAULT / m->fault_factor))
+        return;
     m->faults_left--;
     inject_soon(m);
 }

@@ -1,4 +1,5 @@
-/* replicas.c: compares the replicas' logs, and restarts and replaces replicas as an operator does. */
+/* replicas.c: compares the replicas' logs, and restarts and replaces replicas as an operator does.
+ */
 #include "sim/failover_world.h"
 #include "sim/model/model.h"
 
