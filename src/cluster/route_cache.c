@@ -5,6 +5,7 @@
 struct cached_route {
     struct route_cache *cache;
     char *topic;
+    struct slice key;            /* All bytes of `topic`, which may hold a zero byte. */
     struct topic_queues *queues; /* NULL: none is known. */
     int64_t asked_ms;            /* When the last lookup ended. */
     int64_t used_ms;
@@ -65,7 +66,7 @@ static void end_lookup(void *ctx, err_t e, const struct cluster_view *view)
     struct cached_route *route = ctx;
     struct topic_queues *queues = NULL;
     struct list waiters;
-    if (!e) e = topic_queues_new(slice_text(route->topic), &view->route, &queues);
+    if (!e) e = topic_queues_new(route->key, &view->route, &queues);
     route->is_unconfirmed = e && err_code(e) != ERR_TOPIC_NOT_FOUND;
     if (err_code(e) == ERR_TOPIC_NOT_FOUND) {
         err_free(e);
@@ -84,7 +85,7 @@ static void end_lookup(void *ctx, err_t e, const struct cluster_view *view)
     route->is_doubted = false;
     route->is_asking = false;
     list_move(&route->waiters, &waiters);
-    if (!queues) free_route(map_remove(&route->cache->by_topic, slice_text(route->topic)));
+    if (!queues) free_route(map_remove(&route->cache->by_topic, route->key));
     for (struct list_node *node; (node = list_first(&waiters));) {
         struct route_waiter *waiter = LIST_OWNER(node, struct route_waiter, node);
         list_remove(node);
@@ -98,8 +99,8 @@ static void end_lookup(void *ctx, err_t e, const struct cluster_view *view)
 static void start_lookup(struct cached_route *route)
 {
     route->is_asking = true;
-    name_servers_find_route(route->cache->name_servers, slice_text(route->topic),
-                            route->cache->policy.timeout_ms, end_lookup, route);
+    name_servers_find_route(route->cache->name_servers, route->key, route->cache->policy.timeout_ms,
+                            end_lookup, route);
 }
 
 /* --- the cache --- */
@@ -109,6 +110,7 @@ static struct cached_route *add_route(struct route_cache *cache, struct slice to
     if (cache->by_topic.count >= cache->policy.topics_max) forget_unused(cache, 0);
     struct cached_route *route = must_alloc(sizeof *route);
     *route = (struct cached_route){.cache = cache, .topic = must_dup(topic)};
+    route->key = slice_of(route->topic, topic.n);
     list_init(&route->waiters);
     map_put(&cache->by_topic, topic, route);
     if (cache->policy.unused_ms && !cache->sweep.armed)

@@ -288,6 +288,8 @@ err_t groups_close(struct groups *g)
 static const struct group *find_light(struct light_groups *l, struct slice name)
 {
     if (!name_is_lmq(name) || name.n > LIGHT_NAME_MAX) return NULL;
+    /* The broker's tables keep a group's name as a C string. */
+    if (memchr(name.p, 0, name.n)) return NULL;
     for (size_t i = 0; i < LIGHT_GROUPS; i++)
         if (slice_eq(l->groups[i].config.name, name)) return &l->groups[i];
     size_t at = l->next++ % LIGHT_GROUPS;

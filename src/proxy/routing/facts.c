@@ -408,7 +408,7 @@ static void scan(struct map *table, int64_t oldest_ms)
         struct fact *f = e->value;
         if (f->loading || !list_empty(&f->waiters) || (f->value && f->used_ms >= oldest_ms)) continue;
         if (!send_order_is_idle(f->send_order)) continue;
-        map_remove(table, slice_text(f->name));
+        map_remove(table, e->key);
         fact_free(f);
     }
 }
