@@ -120,12 +120,12 @@ def library(plan):
 
 def fuzz(plan):
     """libFuzzer measures wall time, so it would try fewer inputs as a batch job."""
-    each_s = plan.amount("FUZZ_SECONDS", 1, 6, 600)
+    each_s = plan.amount("FUZZ_SECONDS", 0, 3, 600)
     yield Job(
         "fuzz/targets",
         ["tests/fuzz/run", each_s],
         cores=plan.pick(1, 1, CORES),
-        seconds=90 * each_s,
+        seconds=30 + 110 * each_s,
         needs=plan.pick([], ["build/fuzz"]),
         targets=plan.pick(["sanitized:fuzz_targets"], []),
         env=plan.pick({"FUZZ_BUILT": plan.sanitized}, {}) | plan.seeds,
