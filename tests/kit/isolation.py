@@ -14,13 +14,14 @@ MARK = "SKYLARK_TEST_ISOLATED"
 UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 CLONE_NEWNET = 0x40000000
 ADDRESS = "192.0.2.1"  # stands for the machine's outer address
+JOB_ADDRESS = "192.0.2.213"  # for enter_network(), whose suites may take ADDRESS for a foreign one
 
 
-def add_interfaces():
+def add_interfaces(address=ADDRESS):
     for words in (
         "link set lo up",
         "link add outer type veth peer name peer",
-        f"address add {ADDRESS}/24 dev outer",
+        f"address add {address}/24 dev outer",
         "link set outer up",
         "link set peer up",
     ):
@@ -35,7 +36,7 @@ def can_add_interfaces():
 def enter_network():
     """Moves this process into a new network, if that is permitted. It must have only one thread."""
     if can_add_interfaces() and ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0:
-        add_interfaces()
+        add_interfaces(JOB_ADDRESS)
 
 
 def enter():
