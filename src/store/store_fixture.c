@@ -123,6 +123,7 @@ uint64_t store_fixture_seeds(void)
 uint64_t store_fixture_first_seed(void)
 {
     const char *n = getenv("SEED");
+    if (!n) n = getenv("FIRST_SEED");
     return n ? strtoull(n, NULL, 10) : 1;
 }
 

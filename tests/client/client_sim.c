@@ -337,6 +337,8 @@ static void run_seeds(enum kind kind)
 {
     const char *one = getenv("SEED"), *many = getenv("SEEDS");
     uint64_t first = one ? strtoull(one, NULL, 10) : 1, count = many ? strtoull(many, NULL, 10) : one ? 1 : 3;
+    const char *start = getenv("FIRST_SEED");
+    if (start && !one) first = strtoull(start, NULL, 10);
     if (!getenv("TEST_LOG")) log_set_level(LOG_SILENT);
     for (uint64_t seed = first; seed < first + count; seed++) run_seed(kind, seed);
 }

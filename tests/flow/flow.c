@@ -404,7 +404,8 @@ struct seeds flow_seeds(uint64_t usual)
     const char *first = getenv("SEED"), *many = getenv("SEEDS");
     /* `make test` sets this for the sanitized build, and runs more seeds in the optimized one. */
     if (getenv("FEW_SEEDS")) usual = (usual + 2) / 3;
-    struct seeds s = {first ? strtoull(first, NULL, 10) : 1, 0};
+    const char *start = first ? first : getenv("FIRST_SEED");   /* SEED also turns traces on. */
+    struct seeds s = {start ? strtoull(start, NULL, 10) : 1, 0};
     s.end = s.first + (many ? strtoull(many, NULL, 10) : first ? 1 : usual);
     return s;
 }
