@@ -391,18 +391,18 @@ RARE_PATH static err_t refuse(const struct store *s)
     if (s->mode == STORE_WRITABLE && s->cleaning.holds.is_blocking)
         return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
                        "and its oldest file is kept for %s; free disk space on the broker",
-                       s->cleaning.used_percent, s->cleaning.holds.holder);
+                       s->counts.disk_used_percent, s->cleaning.holds.holder);
     struct log_hold holds[KEEPERS];
     for (size_t i = s->mode == STORE_WRITABLE && s->tier ? store_list_holds(s, holds) : 0; i-- > 0;) {
         if (holds[i].is_blocking)
             return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
-                           "and its oldest file is kept for %s", s->cleaning.used_percent,
+                           "and its oldest file is kept for %s", s->counts.disk_used_percent,
                            holds[i].reason);
     }
     if (s->mode == STORE_WRITABLE)
         return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
                        "above diskSpaceWarningLevelRatio=%d; free disk space on the broker",
-                       s->cleaning.used_percent, s->options.clean.full_percent);
+                       s->counts.disk_used_percent, s->options.clean.full_percent);
     return err_new(s->mode == STORE_FULL ? ERR_DISK_FULL : ERR_NOT_AVAILABLE,
                    "the store is not writable: %s", s->why);
 }
@@ -604,8 +604,6 @@ struct store_counts store_counts(const struct store *s)
     c.scrub_left_bytes = (uint64_t)s->scrub.left;
     c.queue_topics = s->queues.topics.count;
     c.light_queues = s->queues.light;
-    c.disk_used_percent = s->cleaning.used_percent;
-    c.disk_space = s->cleaning.space;
     c.disk_used_bytes = c.disk_space.total_bytes - c.disk_space.free_bytes;
     return c;
 }

@@ -305,6 +305,8 @@ static void round_done(struct work *w)
     }
     bool measures_more = retention_apply(&c->retention, &s->queues);
     s->log.spare.full = c->full_folders;
+    s->counts.disk_used_percent = c->used_percent;   /* The next job overwrites these while the loop runs. */
+    s->counts.disk_space = c->space;
     tell_crowded(s);
     holds_apply(s);
     c->due_end = must_force(c) ? c->log_end : 0;
