@@ -14,6 +14,7 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 
 ROLES = "server", "broker", "namesrv", "proxy", "console"
 SCRIPTS = "mqbroker", "mqnamesrv", "mqproxy"
@@ -23,6 +24,7 @@ REPORT_CHARS, LOG_TAIL_CHARS = 6000, 2000
 
 servers = []  # Those whose exit has not been checked.
 reports = []
+checking = threading.Lock()
 
 
 def is_server(command):
@@ -96,15 +98,16 @@ class Child(subprocess.Popen):
 def take_failures():
     """Returns the text of all failures since the last call, which is empty if there are none."""
     failures = []
-    for server in list(servers):
-        status = server.poll()
-        server.scan_log()
-        if status is not None:
-            servers.remove(server)
-            if status not in server.expected:
-                failures.append(server.describe_exit())
-    failures += reports
-    reports.clear()
+    with checking:
+        for server in list(servers):
+            status = server.poll()
+            server.scan_log()
+            if status is not None:
+                servers.remove(server)
+                if status not in server.expected:
+                    failures.append(server.describe_exit())
+        failures += reports
+        reports.clear()
     return "\n".join(failures)
 
 

@@ -129,6 +129,7 @@ public final class Clients {
         if (producer == null) {
             producer = new TransactionMQProducer(s.kind, signer("to-" + s.topic));
             configure(producer);
+            producer.batchMaxDelayMs(30_000); // Or two idle threads wake up every 5 ms.
             producer.setTransactionListener(new Outcomes());
             producer.start();
             PRODUCERS.put(s.kind, producer);
@@ -147,7 +148,7 @@ public final class Clients {
         }
         SendResult result = switch (s.kind) {
             case "batch" -> producer.send(List.of(message));
-            case "fifo" -> producer.send(message, new SelectMessageQueueByHash(), s.key);
+            case "fifo", "static" -> producer.send(message, new SelectMessageQueueByHash(), s.key);
             case "transaction" -> producer.sendMessageInTransaction(message, null);
             default -> producer.send(message);
         };

@@ -5,17 +5,20 @@ A producer signs as the user "to-TOPIC", and a consumer as the user with its gro
 
 import base64
 import contextlib
+import fcntl
 import http.client
 import json
 import os
 import queue
+import select
+import shutil
 import signal
 import subprocess
 import threading
 import time
 import urllib.parse
 
-from kit import skylark, subscribers
+from kit import java_client, skylark, subscribers
 from kit.node import run
 from mqtt.libraries import paho
 
@@ -100,40 +103,45 @@ class Program:
 
 
 def build_java(directory):
-    jars = subscribers.fetch_jars()
     source = subscribers.TESTS / "ledger/Clients.java"
-    run("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars, "-d", directory, source)
     properties = f"""user.home={directory} tls.enable=true rocketmq.log.level=WARN
         rocketmq.client.rebalance.waitInterval=3000 rocketmq.client.rebalance.lockInterval=3000"""
     options = [*subscribers.QUICK_JVM, *(f"-D{word}" for word in properties.split())]
-    return ["java", *options, "-cp", f"{jars}:{directory}", "Clients"]
+    return ["java", *options, *java_client.program(source, subscribers.fetch_jars())]
 
 
 def build_go(directory):
     module = subscribers.TESTS / "interop/remoting/go"
-    run("go", "build", "-buildvcs=false", "-o", directory / "go", "./ledger", cwd=module)
+    kept = subscribers.TESTS.parent / "build/ledger-go"  # Go links it only after a change.
+    with (module / "ledger/main.go").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        run("go", "build", "-buildvcs=false", "-o", kept, "./ledger", cwd=module)
+        shutil.copy(kept, directory / "go")
     return [directory / "go"]
 
 
 class Http:
     def __init__(self, cluster, ledger):
         self.cluster, self.ledger, self.paused, self.closed = cluster, ledger, False, False
+        self.idle = {}  # A connection by thread, since handshakes would take most of the CPU time.
 
     def post(self, user, path, body):
         login = base64.b64encode(f"{user}:{user}-secret".encode()).decode()
         is_text = isinstance(body, str)
         headers = {"Authorization": f"Basic {login}"}
         headers["Content-Type"] = "text/plain" if is_text else "application/json"
-        connection = http.client.HTTPSConnection(
-            skylark.HOST, self.cluster.http_port, timeout=30, context=self.cluster.tls
-        )
-        with contextlib.closing(connection):
-            text = body if is_text else json.dumps(body)
-            connection.request("POST", f"/api/v1{path}", text, headers)
-            response = connection.getresponse()
-            if response.status != 200:
-                raise OSError(f"{response.status} {response.read()}")
-            return json.load(response)
+        connection = self.idle.pop(threading.get_ident(), None)
+        if not connection or not connection.sock or select.select([connection.sock], [], [], 0)[0]:
+            connection = http.client.HTTPSConnection(
+                skylark.HOST, self.cluster.http_port, timeout=30, context=self.cluster.tls
+            )
+        connection.request("POST", f"/api/v1{path}", body if is_text else json.dumps(body), headers)
+        response = connection.getresponse()
+        reply = response.read()
+        self.idle[threading.get_ident()] = connection
+        if response.status != 200:
+            raise OSError(f"{response.status} {reply}")
+        return json.loads(reply)
 
     def send(self, kind, message, **query):
         query |= {

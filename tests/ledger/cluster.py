@@ -1,10 +1,12 @@
 """The servers of the ledger test, all with TLS, users and a memory limit."""
 
+import functools
 import json
-import signal
+import pathlib
+import re
 import ssl
 
-from kit import security, servers, skylark
+from kit import exits, security, servers, skylark
 from kit.cluster import Cluster
 from kit.cluster_client import ClusterClient
 from kit.etcd_server import Certificates, Etcd
@@ -12,6 +14,7 @@ from kit.replica_group import GET_REPLICATION_STATUS
 
 GROUPS = "broker-a", "broker-b"
 MEMORY_BYTES = 512 << 20
+SHARD_PORT_STEP = 4  # Both shards fit into one block of free ports.
 BROKER_SETTINGS = """autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
     enablePropertyFilter=true enableLmq=true enableMultiDispatch=true
     mappedFileSizeCommitLog=33554432 transactionCheckInterval=2000 transactionTimeOut=2000
@@ -19,15 +22,34 @@ BROKER_SETTINGS = """autoCreateTopicEnable=false autoCreateSubscriptionGroup=fal
 BROKER_SETTINGS.append("messageDelayLevel=3s" + " 1s" * 17)
 
 
+@functools.cache
+def is_sanitized(binary):
+    return bool(re.search(rb"__[at]san_init", pathlib.Path(binary).read_bytes()))
+
+
+class SecondShard:
+    """A replica that shares its process with a replica of another group."""
+
+    def __init__(self, process):
+        self.process, self.store = process, process.data / "store-shard1"
+        self.broker_port = process.broker_port + SHARD_PORT_STEP
+        self.address = f"{skylark.HOST}:{self.broker_port}"
+
+    def __getattr__(self, name):
+        return getattr(self.process, name)
+
+
 class LedgerCluster(Cluster):
     def __init__(self, binary, directory, settings=()):
         self.settings, self.filler_bytes = [*BROKER_SETTINGS, *settings], 0
         self.certificates = Certificates(directory / "tls")
         self.tls = ssl.create_default_context(cafile=self.certificates.ca)
-        self.etcd = Etcd(directory, certificates=self.certificates)
+        self.etcd = Etcd(directory, certificates=self.certificates, quick=False)
         access = {"user": security.ADMIN, "ca": self.certificates.ca}
         super().__init__(binary, directory, **access)
         self.views = [ClusterClient(binary, self.add_namesrv().namesrv, **access) for _ in range(2)]
+        # Reading the system's certificates would take most of a command's time.
+        self.admin.env["SSL_CERT_FILE"] = str(self.certificates.ca)
         self.groups, self.retired_bytes = {}, 0
         for name in GROUPS:
             self.start_group(name)
@@ -48,17 +70,23 @@ class LedgerCluster(Cluster):
             common += ["metricsExporterType=PROM", f"metricsPromExporterPort={metrics_port}"]
             common += security.SETTINGS
         process = servers.prepare(self.binary, self.directory, role, [*common, *settings])
-        process.command[:0] = "prlimit", f"--data={MEMORY_BYTES}", "--core=0"
-        process.metrics_port = metrics_port
+        if not is_sanitized(self.binary):  # Shadow memory would count against the limit.
+            process.command[:0] = "prlimit", f"--data={MEMORY_BYTES}", "--core=0"
+        process.metrics_port, process.store = metrics_port, process.data / "store"
         process.start_unwatched()
         return process
 
-    def start_replica(self, group):
-        own = f"brokerName={group}", f"haListenPort={skylark.free_ports(1)[0]}"
-        return self.add("broker", *own, *self.etcd.broker_settings(), *self.settings)
+    def start_replica(self, group, settings):
+        own = f"brokerName={group}", f"haListenPort={skylark.free_ports(1, together=8)[0]}"
+        return self.add("broker", *own, *self.etcd.broker_settings(), *self.settings, *settings)
 
-    def start_group(self, name):
-        self.groups[name] = [self.start_replica(name) for _ in range(3)]
+    def start_group(self, name, *settings):
+        self.groups[name] = [self.start_replica(name, settings) for _ in range(3)]
+
+    def start_shards(self, name):
+        """Starts two groups in three processes."""
+        self.start_group(name, "shards=2", f"shardPortStep={SHARD_PORT_STEP}")
+        self.groups[f"{name}-shard1"] = [SecondShard(process) for process in self.groups[name]]
 
     def switch_off(self, group):
         self.retired_bytes += self.status(self.leader(group))["maxOffset"]
@@ -66,7 +94,7 @@ class LedgerCluster(Cluster):
             self.processes.remove(replica)
             replica.kill()
 
-    def wait_for(self, what, find, seconds=120):
+    def wait_for(self, what, find, seconds=skylark.PATIENCE_S // 2):
         """Returns the first true result of `find`. Errors count as false until the time is over."""
         results = []
 
@@ -86,11 +114,17 @@ class LedgerCluster(Cluster):
         return results[-1]
 
     def check_alive(self):
+        """A data race does not end the case early, so that one run shows all of them."""
+        if any(p.child.poll() not in (None, *p.child.expected) for p in self.processes):
+            exits.check()
+
+    def stop(self):
+        """Stops all at once, so that no leader waits for a handover."""
         for process in self.processes:
-            status = process.child.poll()
-            assert status in (None, -signal.SIGKILL), (
-                f"{process.log.stem} ended with {status}: {process.log.read_text()[-600:]}"
-            )
+            process.child.terminate()
+        for process in self.processes:
+            process.child.reap(skylark.PATIENCE_S)
+        exits.check()
 
     def status(self, replica):
         with self.client.connect(replica.address) as call:

@@ -8,6 +8,7 @@ from kit import remoting, site_manual
 from kit.backup_site import wait_for_point
 from kit.s3_server import Minio
 
+from ledger.cluster import LedgerCluster
 from ledger.records import Reader
 from ledger.schedule import Schedule
 from ledger.workload import DEAD_LETTERS, READERS
@@ -32,33 +33,18 @@ def start_bucket(directory: pathlib.Path) -> list[str]:
     ]
 
 
-class LostSite:
-    def __init__(self, steps: Schedule) -> None:
-        self.steps, self.cluster, self.workload = steps, steps.cluster, steps.workload
+class Tier:
+    """Pushes all earlier messages from the leaders' disks to the bucket."""
+
+    def __init__(self, cluster: LedgerCluster) -> None:
+        self.cluster = cluster
         self.tiered_until: dict[str, int] = {}
 
-    def run(self) -> None:
-        self.steps.kill_leader()
-        self.fill_log_files()
-        self.cluster.change("topic", "resize", "Steps", "--queues", 5, "--yes")
-        self.cluster.wait_for(
-            "the tier", lambda: all(map(self.has_left_the_disk, self.tiered_until))
-        )
-        self.workload.wait_for_sends()
-        definitions = self.cluster.admin.text("cluster", "export")
-        point = wait_for_point(self.cluster.admin)
-        self.lose_everything()
-        self.workload.ledger.excuse_losses(point / 1000, time.time())
-        self.restore()
-        assert self.cluster.admin.text("cluster", "export") == definitions
-        self.restart_applications()
-        self.workload.wait_for_sends()
-        self.steps.run(["kill_leader"])
-        wait_for_point(self.cluster.admin)
-        self.cluster.change("backup", "verify")
+    def holds_the_filled_files(self) -> bool:
+        return all(map(self.has_left_the_disk, self.tiered_until))
 
     def has_left_the_disk(self, group: str) -> bool:
-        files = (self.cluster.leader(group).data / "store/commitlog").iterdir()
+        files = (self.cluster.leader(group).store / "commitlog").iterdir()
         return min(int(f.name) for f in files if f.name.isdigit()) >= self.tiered_until[group]
 
     def fill_log_files(self) -> None:
@@ -71,6 +57,31 @@ class LostSite:
                 for _ in range(3 * LOG_FILE_BYTES // FILLER_BYTES):
                     call(remoting.SEND_V2, remoting.send_fields("Filler", g=1), b"x" * FILLER_BYTES)
                     cluster.filler_bytes += FILLER_BYTES
+
+
+class LostSite:
+    def __init__(self, steps: Schedule) -> None:
+        self.steps, self.cluster, self.workload = steps, steps.cluster, steps.workload
+        self.tier = Tier(self.cluster)
+
+    def run(self) -> None:
+        self.steps.kill_leader()
+        self.tier.fill_log_files()
+        self.cluster.change("topic", "resize", "Steps", "--queues", 5, "--yes")
+        self.cluster.wait_for("the tier", self.tier.holds_the_filled_files)
+        self.workload.wait_for_sends()
+        definitions = self.cluster.admin.text("cluster", "export")
+        point = wait_for_point(self.cluster.admin)
+        with self.workload.full_rate():
+            self.lose_everything()
+        self.workload.ledger.excuse_losses(point / 1000, time.time())
+        self.restore()
+        assert self.cluster.admin.text("cluster", "export") == definitions
+        self.restart_applications()
+        self.workload.wait_for_sends()
+        self.steps.run(["kill_leader"])
+        wait_for_point(self.cluster.admin)
+        self.cluster.change("backup", "verify")
 
     def lose_everything(self) -> None:
         for process in self.cluster.processes:
@@ -90,7 +101,7 @@ class LostSite:
         self.steps.random.shuffle(replicas)
         site_manual.restore_site(replicas, cluster.admin)
         cluster.wait_until_whole()
-        assert all(map(self.has_left_the_disk, cluster.groups))
+        assert self.tier.holds_the_filled_files()
 
     def restart_applications(self) -> None:
         for process in self.cluster.processes:

@@ -10,7 +10,8 @@ from ledger.cluster import GROUPS
 from ledger.records import Message
 
 GET_TOPIC_LAYOUT, GET_DRAIN_STATUS = 90131, 90141
-RETIRED, KEPT, ADDED = *GROUPS, "broker-c"
+RETIRED, KEPT = GROUPS
+ADDED = "broker-c", "broker-c-shard1"
 COMMAND_LIMIT_S, DISTANT_S = 300, 180
 
 
@@ -24,16 +25,6 @@ class Resizing:
         self.fifo_groups = [reader.group for reader in readers if reader.topic == "Steps"]
         self.admin = copy.copy(self.cluster.admin)
         self.admin.limit_s = COMMAND_LIMIT_S
-
-    def run(self):
-        faults = self.schedule.random.sample([self.schedule.kill_leader, self.kill_etcd], 2)
-        self.grow()
-        self.resize(8, faults[0])
-        self.resize(3, faults[1])
-        due = self.send_distant_timers()
-        self.retire()
-        self.schedule.run(["kill_proxy", "kill_leader"])
-        time.sleep(max(0, due - time.time()))
 
     def ask(self, group, code, **fields):
         with self.cluster.client.connect(self.cluster.leader(group).address) as call:
@@ -57,8 +48,11 @@ class Resizing:
         self.cluster.wait_until_whole()
 
     def set_consuming(self, value):
-        for group in self.fifo_groups:
+        def update(group):
             self.cluster.change("group", "update", group, "--consumeEnable", value)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(update, self.fifo_groups))
 
     @contextlib.contextmanager
     def backlog(self):
@@ -71,9 +65,10 @@ class Resizing:
 
     def grow(self):
         cluster = self.cluster
-        cluster.start_group(ADDED)
-        self.schedule.restart(cluster.leader(ADDED))
-        cluster.wait_for("traffic on the new group", lambda: self.has_messages(ADDED, "Orders"))
+        cluster.start_shards(ADDED[0])
+        cluster.wait_until_whole()
+        self.schedule.restart(cluster.leader(ADDED[0]))
+        cluster.wait_for("new traffic", lambda: all(self.has_messages(g, "Orders") for g in ADDED))
         assert set(cluster.client.route("Steps")) == set(GROUPS)
 
     def has_messages(self, group, topic):
@@ -125,5 +120,5 @@ class Resizing:
                 self.schedule.restart(cluster.leader(RETIRED))
             cluster.switch_off(RETIRED)
             cluster.change("broker", "remove", RETIRED, "--yes")
-        self.wait_for_layout({KEPT: 3, ADDED: 3})
+        self.wait_for_layout(dict.fromkeys([KEPT, *ADDED], 3))
         assert RETIRED not in cluster.admin.text("cluster", "status")

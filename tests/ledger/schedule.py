@@ -1,5 +1,6 @@
 """The faults and operations of the ledger test. Each step leaves all servers running."""
 
+import concurrent.futures
 import contextlib
 import json
 import signal
@@ -61,7 +62,8 @@ class Schedule:
         return self.random.choice(list(self.cluster.groups))
 
     def let_time_pass(self):
-        time.sleep(self.random.uniform(2, 4))
+        with self.workload.full_rate():
+            time.sleep(self.random.uniform(2, 4))
 
     def watch(self):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -77,16 +79,27 @@ class Schedule:
         self.cluster.wait_for("doctor", has_report)
 
     def restart(self, *processes, meanwhile=None):
-        for process in processes:
-            process.kill()
-        (meanwhile or self.let_time_pass)()
+        with self.workload.full_rate():
+            for process in processes:
+                process.kill()
+            self.let_time_pass()
+        if meanwhile:
+            meanwhile()
         for process in processes:
             process.start_unwatched()
 
     def freeze(self, process):
-        skylark.freeze(process.child)
-        self.let_time_pass()
-        process.child.send_signal(signal.SIGCONT)
+        with self.workload.full_rate():
+            skylark.freeze(process.child)
+            self.let_time_pass()
+            process.child.send_signal(signal.SIGCONT)
+
+    def stop(self, process):
+        """A leader hands over at once, and then forwards requests for half a minute."""
+        with concurrent.futures.ThreadPoolExecutor(1) as pool, self.workload.full_rate():
+            stopped = pool.submit(process.stop, 90)
+            concurrent.futures.wait([stopped], timeout=5)
+        assert stopped.result(), process.log.read_text()[-3000:]
 
     def upgrade(self, binary, is_managed=False):
         """As the manual says: one process at a time, and each group's leader last."""
@@ -97,7 +110,7 @@ class Schedule:
             print(f"  {time.strftime('%X')} upgrade {process.log.stem}", flush=True)
             if process is leaders[-1] and not is_managed:
                 assert cluster.admin.run("cluster", "adopt", "--yes").returncode == 1
-            assert process.stop(90), process.log.read_text()[-3000:]
+            self.stop(process)
             process.command[process.command.index(str(cluster.binary))] = str(binary)
             process.start_unwatched()
             cluster.wait_until_whole()
@@ -134,13 +147,14 @@ class Schedule:
 
     def pause_clients(self):
         clients = self.workload.clients
-        with clients["mqtt"].pause(), clients[self.random.choice(["java", "go"])].pause():
+        program = clients[self.random.choice(["java", "go"])]
+        with self.workload.full_rate(), clients["mqtt"].pause(), program.pause():
             self.let_time_pass()
 
     def add_queues(self):
         """The HTTP consumers are away until the new queues have messages."""
         self.queues += 1
-        with self.workload.clients["http"].pause():
+        with self.workload.full_rate(), self.workload.clients["http"].pause():
             self.let_time_pass()
             self.cluster.change("topic", "update", "Orders", "--queues", self.queues)
             self.let_time_pass()

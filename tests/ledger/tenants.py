@@ -4,8 +4,10 @@ It has a producer and a consumer on each protocol, each with its own user, so th
 which protocols are throttled. Its acknowledged messages are due like all others.
 """
 
+import contextlib
 import itertools
 import threading
+from collections.abc import Iterator
 
 from ledger import clients
 from ledger.cluster import GROUPS
@@ -34,7 +36,8 @@ class GreedyTenant:
         self.numbers, self.stopping = itertools.count(), threading.Event()
         self.senders: list[threading.Thread] = []
 
-    def run(self) -> None:
+    @contextlib.contextmanager
+    def flooding(self) -> Iterator[None]:
         self.cluster.change("quota", "set", "--default-user", "--messages-in", DEFAULT_MESSAGES)
         for reader in FLOODS:
             self.define(reader)
@@ -43,6 +46,7 @@ class GreedyTenant:
             for reader in FLOODS:
                 self.start_flood(reader)
             self.check()
+            yield
             for group in GROUPS:
                 self.steps.restart(self.cluster.leader(group))
                 self.cluster.wait_until_whole()

@@ -2,6 +2,7 @@
 
 import collections
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import threading
@@ -14,7 +15,8 @@ from ledger.cluster import GROUPS
 from ledger.records import DELAY_S, Ledger, Message, Reader
 
 QUEUES, FIFO_QUEUES = 2, 4
-SEND_PAUSE_S = 0.2
+# Producers slow down between the faults, which saves CPU time.
+SEND_PAUSE_S, CALM_PAUSE_S = 0.2, 2
 TOPICS = {"Orders": "NORMAL", "Invoices": "NORMAL", "meters": "NORMAL", "Steps": "FIFO"}
 TOPICS |= {"Later": "DELAY", "Deals": "TRANSACTION", "Chats": "LITE", "Jobs": "PRIORITY"}
 PLACES = dict.fromkeys(TOPICS, GROUPS) | {"Chats": GROUPS[1:]}
@@ -100,8 +102,8 @@ def define(cluster, readers, places):
         own[f"Topic:{reader.topic}"] = "Sub"
         if reader.client != "mqtt":
             own[f"Group:{reader.group}"] = "Sub,Get" if reader.client == "http" else "Sub"
-    for user, own in rights.items():
-        cluster.add_user(user, own)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(cluster.add_user, rights, rights.values()))
     rule = "--topic Orders --tags a --target-topic Invoices"
     cluster.admin("rule", "create", "invoice", *rule.split())
 
@@ -115,6 +117,23 @@ class Workload:
             "mqtt": clients.Mqtt(cluster, self.ledger),
         }
         self.senders, self.acknowledged, self.errors = [], {}, {}
+        self.is_busy = False
+
+    @contextlib.contextmanager
+    def full_rate(self):
+        before, self.is_busy = self.is_busy, True
+        if not before:
+            time.sleep(3 * SEND_PAUSE_S)  # Messages are in flight when the block begins.
+        yield
+        self.is_busy = before
+
+    def pace(self):
+        """Waits until a producer's next send. Returns False if it must stop."""
+        end = time.monotonic() + CALM_PAUSE_S
+        while not self.stopping.wait(SEND_PAUSE_S):
+            if self.is_busy or time.monotonic() >= end:
+                return True
+        return False
 
     def start_readers(self, readers):
         def start_reader(reader):
@@ -129,9 +148,12 @@ class Workload:
         self.wait_for_classes()
         for topic, senders in SENDERS.items():
             for sender in senders.split():
-                self.acknowledged[sender] = 0
-                self.senders.append(clients.spawn(self.send_all, topic, sender))
+                self.start_sender(topic, sender)
         self.wait_for_sends()
+
+    def start_sender(self, topic, sender):
+        self.acknowledged[sender] = 0
+        self.senders.append(clients.spawn(self.send_all, topic, sender))
 
     def wait_for_classes(self):
         """A class is owed messages only once it exists. Probes, which are not due, show that."""
@@ -154,7 +176,7 @@ class Workload:
         fates, delay_s = FATES.get(topic, ["plain"]), DELAY_S if topic == "Later" else 0
         for number in itertools.count():
             key, fate = f"{client}-{kind}-{number % 3}", fates[number % len(fates)]
-            if self.stopping.wait(SEND_PAUSE_S):
+            if not self.pace():
                 return
             message = Message(f"{sender}.{number}", topic, "ab"[number % 2], key, fate, delay_s)
             self.ledger.record_attempt(message)
@@ -177,7 +199,8 @@ class Workload:
             assert not late, {sender: self.errors.get(sender) for sender in late}
             return True
 
-        self.cluster.wait_for("sends", have_sent)
+        with self.full_rate():
+            self.cluster.wait_for("sends", have_sent)
 
     def wait_for_progress(self) -> None:
         """Every producer sends, and every consumer but those of dead letters gets a new message."""
@@ -193,6 +216,8 @@ class Workload:
         self.cluster.wait_for("deliveries", have_received)
 
     def stop_sending(self):
+        if not self.stopping.is_set():
+            self.wait_for_sends()
         self.stopping.set()
         for sender in self.senders:
             sender.join()
