@@ -351,6 +351,8 @@ void gates_check_invariants(struct broker *b)
         const struct layout_cut *cut = gate->read_end ? find_next_cut(gate) : NULL;
         /* The barrier of a lite topic would have to be read from the disk. */
         if (!cut || cut_topic(gate->topic).n != gate->topic.n) continue;
+        /* A cut leaves out the queues that were removed since that read. */
+        if ((size_t)gate->read_queue_id >= cut->ends.count) continue;
         assert(gate->read_end <= cut_end(b, cut, gate->topic, gate->read_queue_id)); /* OB1 */
     }
     b->features->checked_rows += gates->count;
