@@ -10,11 +10,13 @@
 
 #include <stdlib.h>
 
-enum { UNUSED_MS = 60000, CLOCK_SKEW_MS = 5000, READ_PERIOD_MS = 20 };
+enum { UNUSED_MS = 60000, CLOCK_SKEW_MS = 5000, ONE_PRODUCER_SKEW_MS = 60000, READ_PERIOD_MS = 20 };
 
 /* The newest confirmed value of a key, if `store_ms` is not 0. */
 struct key_state {
-    int64_t store_ms, born_ms, queue_offset, queue_id;
+    int64_t store_ms, born_ms, queue_offset;
+    int32_t queue_id;
+    uint32_t producer;
     int64_t accepted_log; /* the end of the log after the last append with this key */
 };
 
@@ -42,6 +44,19 @@ struct key_indexes {
 static struct slice key_of(const struct message *m)
 {
     return properties_get(m->properties, SLICE("KEYS"));
+}
+
+/* Returns a hash of the machine whose clock gave the born time. Returns 0 for a delayed or
+ * transactional value, which takes effect later than it is born. */
+static uint32_t identify_producer(const struct message *m)
+{
+    if (properties_get(m->properties, SLICE("REAL_TOPIC")).n ||
+        properties_get(m->properties, SLICE("TIMER_OUT_MS")).n ||
+        properties_get(m->properties, SLICE("PGROUP")).n || m->born_ms <= 0)
+        return 0;
+    struct slice machine = properties_get(m->properties, SLICE("__BORNHOST"));
+    if (!machine.n) machine = slice_of(m->born_host.ip, m->born_host.v6 ? 16 : 4);
+    return (uint32_t)map_hash(machine) | 1;
 }
 
 static struct key_state *add_key(struct key_index *index, const struct message *m)
@@ -90,8 +105,8 @@ static bool note_value(void *ctx, struct slice record, const struct message *m)
     struct key_state *state = add_key(ctx, m);
     (void)record;
     if (state && is_later(m, state))
-        *state = (struct key_state){m->store_ms, m->born_ms, m->queue_offset, m->queue_id,
-                                    state->accepted_log};
+        *state = (struct key_state){m->store_ms, m->born_ms,           m->queue_offset,
+                                    m->queue_id, identify_producer(m), state->accepted_log};
     return true;
 }
 
@@ -186,12 +201,15 @@ static err_t find_key(struct broker *b, const struct message *m, struct key_stat
     return NULL;
 }
 
-/* The clocks of two groups differ, so the producers' times decide between close values. */
+/* The clocks of two groups differ, so the producers' times decide between close values. The
+ * times of one producer need no other clock, so they are trusted further. */
 static int compare_age(const struct key_state *state, const struct message *m)
 {
     if (!state->store_ms) return -1;
     int64_t later_ms = clamped_minus(state->store_ms, m->store_ms);
-    if (later_ms > -CLOCK_SKEW_MS && later_ms < CLOCK_SKEW_MS)
+    bool has_one_producer = state->producer && state->producer == identify_producer(m);
+    int64_t skew_ms = has_one_producer ? ONE_PRODUCER_SKEW_MS : CLOCK_SKEW_MS;
+    if (later_ms > -skew_ms && later_ms < skew_ms)
         later_ms = clamped_minus(state->born_ms, m->born_ms);
     return (later_ms > 0) - (later_ms < 0);
 }

@@ -684,6 +684,22 @@ TEST(moves, only_the_newest_value_of_a_key_moves_also_with_a_clock_that_is_ahead
     managed_free(m);
 }
 
+TEST(moves, a_producers_newest_value_wins_although_the_clocks_differ_by_20_seconds)
+{
+    for (int ahead = A; ahead <= B; ahead++) {
+        struct managed *m = start(2, 1, usual);
+        kinds_put_topic(m, A, "K", 1, COMPACTED);
+        sim_process_set_clock(managed_flow(m, ahead)->process, 20000);
+        put_value(m, A, "b", "b1");
+        put_value(m, B, "b", "b2");
+        put_value(m, B, "d", "d1");
+        put_value(m, A, "d", "d2");
+        retire(m, A);
+        expect_values(m, B, "b2 d1 d2");
+        managed_free(m);
+    }
+}
+
 static int32_t queue_of(struct slice key, bool jumps, int32_t queues)
 {
     return jumps ? (int32_t)jump_hash(java_hash(key), (size_t)queues) : java_hash(key) % queues;

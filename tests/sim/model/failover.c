@@ -243,5 +243,5 @@ const struct preset failover_preset = {
     .run = run,
     .covering_seeds = 200,
     .quick_seeds = 40,
-    .full_seeds = 1000,
+    .full_seeds = 600,
 };

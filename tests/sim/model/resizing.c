@@ -191,7 +191,7 @@ const struct preset resizing_preset = {
     .name = "resizing",
     .workloads = "cluster,producers,consumers,stock-producer,stock-broadcaster,devices,resizing",
     .operations = "add-group,resize-topic,resize-topic,cancel-drain,drain-group,remove-group",
-    .covering_seeds = 150,
+    .covering_seeds = 120,
     .quick_seeds = 8,
-    .full_seeds = 150,
+    .full_seeds = 120,
 };

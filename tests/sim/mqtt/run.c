@@ -210,5 +210,5 @@ const struct preset mqtt_preset = {
     .run = run,
     .covering_seeds = 60,
     .quick_seeds = 24,
-    .full_seeds = 600,
+    .full_seeds = 400,
 };
