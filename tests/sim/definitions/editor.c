@@ -251,6 +251,7 @@ static const struct planted_bug bugs[] = {
 
 const struct workload definitions_workload = {
     .name = "definitions",
+    .percent = 25,
     .needs = "users",
     .state_bytes = sizeof(struct editor),
     .configure = configure,

@@ -57,6 +57,8 @@ void backup_rebuild_site(struct model *m)
 {
     bool was_on[GROUPS] = {0};
     log_info("sim.lose_site");
+    while (sim_cut_one(m->sim)) /* A reply in transit may be newer than the backup. */
+        continue;
     for (struct replica_group *g = m->groups[0]; g; g = g->next) {
         was_on[g->index] = !g->is_switched_off;
         if (was_on[g->index]) destroy_group(g);
@@ -189,6 +191,7 @@ static void stop(struct model *m, void *state)
 
 const struct workload backup_workload = {
     .name = "backup",
+    .percent = 45,
     .needs = "bucket",
     .state_bytes = sizeof(struct backups),
     .configure = configure,

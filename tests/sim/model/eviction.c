@@ -4,7 +4,7 @@
 #include "sim/model/model.h"
 #include "store/store.h"
 
-enum { STEPS_PER_EVICTION = 6 };
+enum { STEPS_PER_EVICTION = 12 };
 
 __typeof__(store_fetch) __real_store_fetch, __wrap_store_fetch;
 

@@ -69,6 +69,7 @@ static void stop(struct model *m, void *state)
 
 const struct workload quotas_workload = {
     .name = "quotas",
+    .percent = 25,
     .state_bytes = sizeof(struct quota_load),
     .start = start,
     .step = step,

@@ -22,6 +22,7 @@ static void configure(struct model *m, void *state)
     struct tiering *t = state;
     t->filler_topic =
         history_add_topic(&m->history, &(struct history_topic){"Filler", "--queues 1"});
+    history_add_reader(&m->history, &(struct reader_group){"filler-pull", 1u << t->filler_topic});
     model_set(m, "cleanResourceInterval=250");
     model_set(m, "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23");
     model_set(m, "fileReservedTime=0");
@@ -94,6 +95,7 @@ static const struct operation operations[] = {
 
 const struct workload tier_workload = {
     .name = "tier",
+    .percent = 45,
     .needs = "bucket",
     .state_bytes = sizeof(struct tiering),
     .configure = configure,

@@ -100,6 +100,7 @@ static const struct operation operations[] = {
 
 const struct workload users_workload = {
     .name = "users",
+    .percent = 25,
     .state_bytes = sizeof(struct users),
     .configure = configure,
     .start = start,
