@@ -98,6 +98,16 @@ TEST(push, a_group_begins_where_it_committed_or_else_where_it_is_told_and_its_re
     }
 }
 
+TEST(push, a_start_at_zero_is_stored_at_once)
+{
+    struct scene s = scene();
+    s.b->committed = 0;
+    SKY_OKAY(sky_push_consumer_options_set_start(s.how, SKY_START_LAST, 0));
+    begin(&s, 1000);
+    EXPECT_EQ(s.b->told_offset, 0);
+    end(&s);
+}
+
 /* --- limits --- */
 
 /* Nobody takes back what fails, so it stays here. */

@@ -143,6 +143,9 @@ static void ask_start(struct work_queue *q)
 static void begin_with(struct work_queue *q, int64_t committed)
 {
     q->commit_offset = committed;
+    /* A broker also answers 0 for a group without an offset, but only while the first message is recent. */
+    if (committed == 0 && q->consumer->options.start == SKY_START_LAST && !q->sub->is_retry)
+        offset_tell(q, NULL);
     if (committed >= 0) offset_seek(q, committed);
     else ask_start(q);
 }
