@@ -42,7 +42,8 @@ static void on_changed(struct editor *ed, const struct request *r, const struct 
 void editor_change(struct editor *ed, int thing, int group, enum action action)
 {
     struct request_text text = things[thing].kind->changes[action];
-    if (!text.code || ed->history.change_count == CHANGES_MAX || !editor_find_leader(ed, group)) return;
+    if (!text.code || ed->history.change_count == CHANGES_MAX || !editor_find_leader(ed, group))
+        return;
     struct change *c = history_add_change(&ed->history, thing, group, action);
     for (int i = 0; i < GROUPS; i++) {
         c->epochs[i] = editor_find_leader(ed, i) ? ed->epochs[i] : 0;
@@ -71,7 +72,7 @@ void editor_read(struct editor *ed, int thing, int group)
     ed->seen[thing][group] = -1;
     if (!editor_find_leader(ed, group)) return;
     editor_request(ed, things[thing].kind->read,
-                 (struct request){group, thing, ++ed->history.now, on_read});
+                   (struct request){group, thing, ++ed->history.now, on_read});
 }
 
 /* --- messages --- */
@@ -124,7 +125,8 @@ static void on_pulled(struct editor *ed, const struct request *r, const struct f
 
 void editor_pull_all(struct editor *ed, int thing, int group)
 {
-    if (editor_find_leader(ed, group)) editor_request(ed, pull, (struct request){group, thing, 0, on_pulled});
+    if (editor_find_leader(ed, group))
+        editor_request(ed, pull, (struct request){group, thing, 0, on_pulled});
 }
 
 /* --- repair --- */
@@ -137,12 +139,14 @@ static void on_repaired(struct editor *ed, const struct request *r, const struct
 
 static void on_status(struct editor *ed, const struct request *r, const struct frame *reply)
 {
-    if (!reply || !find_after(reply->body, "\"needsRepair\":true").p || !editor_find_leader(ed, r->group))
+    if (!reply || !find_after(reply->body, "\"needsRepair\":true").p ||
+        !editor_find_leader(ed, r->group))
         return;
     if (!ed->restores && find_after(reply->body, "restored").p)
-        ledger_fail(ed->ledger, "stuck: group %d takes an intact etcd for a restored one", r->group);
+        ledger_fail(ed->ledger, "stuck: group %d takes an intact etcd for a restored one",
+                    r->group);
     editor_request(ed, (struct request_text){REQUEST_REPAIR_DEFINITIONS},
-                 (struct request){r->group, .done = on_repaired});
+                   (struct request){r->group, .done = on_repaired});
 }
 
 static void renew_group_record(struct editor *ed, int group)
@@ -164,7 +168,7 @@ static void renew_group_record(struct editor *ed, int group)
     if (!elects || sim_now_ms(ed->sim) < ed->next_election_ms[group]) return;
     ed->next_election_ms[group] = sim_now_ms(ed->sim) + ELECTION_PAUSE_MS;
     editor_request(ed, (struct request_text){REQUEST_REPLICA_COMMAND, "action=renew&replicaId=#"},
-                 (struct request){group, .number = (int)host_status(h).id, .host = h});
+                   (struct request){group, .number = (int)host_status(h).id, .host = h});
 }
 
 void editor_repair(struct editor *ed, int group)
@@ -172,5 +176,5 @@ void editor_repair(struct editor *ed, int group)
     renew_group_record(ed, group);
     if (!editor_find_leader(ed, group)) return;
     editor_request(ed, (struct request_text){REQUEST_GET_DEFINITIONS_STATUS},
-                 (struct request){group, .done = on_status});
+                   (struct request){group, .done = on_status});
 }

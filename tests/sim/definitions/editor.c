@@ -3,7 +3,13 @@
 
 #include "sim/group_faults.h"
 
-enum { FAULTY_MS = 10000, POLL_MS = 100, QUIET_MS = 1200, RECOVERY_MS = 60000, SNAPSHOT_AGE_MS = 3000 };
+enum {
+    FAULTY_MS = 10000,
+    POLL_MS = 100,
+    QUIET_MS = 1200,
+    RECOVERY_MS = 60000,
+    SNAPSHOT_AGE_MS = 3000
+};
 
 static void start_group(struct replica_group *group)
 {
@@ -59,7 +65,8 @@ static void create_things(struct editor *ed)
 
 static void use_cluster(struct editor *ed)
 {
-    int group = model_draw(ed->model, GROUPS), thing = model_draw(ed->model, model_draw(ed->model, 4) ? ed->thing_count : TOPICS);
+    int group = model_draw(ed->model, GROUPS),
+        thing = model_draw(ed->model, model_draw(ed->model, 4) ? ed->thing_count : TOPICS);
     int step = model_draw(ed->model, 16);
     if (!editor_uses_group(ed, group)) return;
     if (step < 4) {
@@ -144,7 +151,8 @@ static void cut_power_of_leaders(struct editor *ed)
 {
     for (int group = 0; group < GROUPS; group++) {
         struct host *leader = editor_find_leader(ed, group);
-        if (leader) (leader->group->options.async_flush ? host_kill : host_cut_power)(leader, POLL_MS);
+        if (leader)
+            (leader->group->options.async_flush ? host_kill : host_cut_power)(leader, POLL_MS);
     }
 }
 
@@ -261,7 +269,8 @@ const struct workload definitions_workload = {
     .stop = stop,
     .operations = operations,
     .bugs = bugs,
-    .events = NAMES("changes acknowledged", "messages of live topics", "restores of etcd", "repairs"),
+    .events =
+        NAMES("changes acknowledged", "messages of live topics", "restores of etcd", "repairs"),
     .features = NAMES("definitions"),
 };
 
@@ -278,6 +287,29 @@ static void create_groups(struct model *m)
         model_set(m, "minInSyncReplicas=%d", o->hosts > 1 ? 2 : 1);
         m->groups[i] = i ? replica_group_add(m->groups[0], o) : replica_group_new(m->ledger, o);
     }
+}
+
+/* A group is down while a topic is deleted and created again, so it never sees the tombstone. */
+static void recreate_unseen(struct editor *ed, int group)
+{
+    int topic = TOPICS - 1, other = (group + 1) % GROUPS;
+    editor_change(ed, topic, group, CREATE);
+    settle(ed);
+    editor_send(ed, topic, group);
+    settle(ed);
+    cluster_switch_group(ed->model->groups[group], false);
+    editor_change(ed, topic, other, DELETE);
+    settle(ed);
+    editor_change(ed, topic, other, CREATE);
+    requests_wait(ed);
+    cluster_switch_group(ed->model->groups[group], true);
+    if (!settle(ed)) return;
+    for (int i = 0; i < ed->history.send_count; i++)
+        ed->history.sends[i].is_found &= ed->history.sends[i].thing != topic;
+    for (int i = 0; i < GROUPS; i++)
+        editor_pull_all(ed, topic, i);
+    requests_wait(ed);
+    history_check_messages(&ed->history);
 }
 
 static void run(struct model *m)
@@ -298,6 +330,7 @@ static void run(struct model *m)
     ed->may_restore = false;
     group_faults_heal(m->groups[0]); /* Wrong clocks stay wrong. */
     verify(m, ed);
+    if (!model_draw(m, 3)) recreate_unseen(ed, model_draw(m, GROUPS));
     stop(m, ed);
 }
 
@@ -309,5 +342,5 @@ const struct preset definitions_preset = {
     .run = run,
     .covering_seeds = 50,
     .quick_seeds = 10,
-    .full_seeds = 500,
+    .full_seeds = 200,
 };

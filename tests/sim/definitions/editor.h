@@ -11,7 +11,7 @@ struct editor {
     struct ledger *ledger;
     struct fake_etcd *etcd;
     int thing_count;
-    int first_group; /* 1 if group 0 may be drained, and then lacks new topics */
+    int first_group;        /* 1 if group 0 may be drained, and then lacks new topics */
     int32_t epochs[GROUPS]; /* the highest that were seen */
     struct edit_history history;
 

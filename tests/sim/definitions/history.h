@@ -18,8 +18,8 @@ struct change {
     int ended;        /* It took effect by then; NEVER while that is unknown. */
     int acknowledged; /* or 0 */
     bool is_refused;
-    bool is_blind; /* It may have been made on a restored etcd that lacked an earlier change. */
-    bool was_removed;       /* from etcd, by a restore */
+    bool is_blind;    /* It may have been made on a restored etcd that lacked an earlier change. */
+    bool was_removed; /* from etcd, by a restore */
     int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
     int known[GROUPS];      /* as in struct probe */
 };
@@ -41,7 +41,7 @@ struct edit_history {
     struct probe sends[PROBES_MAX];
     int change_count, send_count;
     int known[THINGS][GROUPS];
-    bool may_fork[THINGS];   /* etcd may lack one of its changes. */
+    bool may_fork[THINGS];          /* etcd may lack one of its changes. */
     int32_t settled_epochs[GROUPS]; /* when all groups had caught up after the faults */
     bool has_wrong_clock;
     bool is_settled; /* Every group must have every change. */

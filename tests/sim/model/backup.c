@@ -57,8 +57,6 @@ void backup_rebuild_site(struct model *m)
 {
     bool was_on[GROUPS] = {0};
     log_info("sim.lose_site");
-    while (sim_cut_one(m->sim)) /* A reply in transit may be newer than the backup. */
-        continue;
     for (struct replica_group *g = m->groups[0]; g; g = g->next) {
         was_on[g->index] = !g->is_switched_off;
         if (was_on[g->index]) destroy_group(g);
@@ -113,6 +111,16 @@ static void note_open_pops(struct backups *all, const struct history *h)
                 all->restored_pops[i] |= all->received[i] & 1u << reader;
 }
 
+/* A gateway holds packets until its broker is back, and their effects must be in the point too. */
+static void wait_for_gateways(struct model *m)
+{
+    m->faults_left = 0;
+    model_run_for(m, WARM_UP_MS);
+    for (int group = 0; group < GROUPS; group++)
+        if (!m->groups[group]->is_switched_off) cluster_wait_until_whole(m, group);
+    model_run_for(m, IN_TRANSIT_MS);
+}
+
 static void lose_site(struct model *m, void *state)
 {
     struct backups *all = state;
@@ -120,6 +128,7 @@ static void lose_site(struct model *m, void *state)
     model_run_for(m, WARM_UP_MS);
     sim_isolate(m->sim, CLIENT_IP, PATIENCE_MS);
     all->restored_sends = m->history.count;
+    if (model_state(m, "devices")) wait_for_gateways(m);
     all->group = 0;
     all->wanted_ms = sim_tune(m->sim)->start_wall_ms + sim_now_ms(m->sim) + m->skipped_ms +
                      m->history.clock_error_ms + STEP_MS;

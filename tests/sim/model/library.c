@@ -18,7 +18,8 @@ static struct sky_client *open_client(struct model *m, struct loop *loop, const 
                              : sky_client_options_set_endpoints(o, GROUP_PROXY));
     library_check(m, sky_client_options_set_address(o, CLIENT_IP));
     library_check(m, sky_client_options_set_instance(o, name));
-    if (m->signer) library_check(m, sky_client_options_set_credentials(o, user, USER_PASSWORD, NULL));
+    if (m->signer)
+        library_check(m, sky_client_options_set_credentials(o, user, USER_PASSWORD, NULL));
     /* Without faults no send may fail, so routes must be no older than the commands assume. */
     int64_t refresh_ms = m->has_faults ? (model_draw(m, 4) ? 3000 : 30000) : ROUTE_POLL_MS;
     library_check(m, sky_client_options_set_route_refresh_ms(o, refresh_ms));

@@ -24,7 +24,8 @@ static void configure(struct model *m, void *state)
         history_add_topic(&m->history, &(struct history_topic){"Filler", "--queues 1"});
     history_add_reader(&m->history, &(struct reader_group){"filler-pull", 1u << t->filler_topic});
     model_set(m, "cleanResourceInterval=250");
-    model_set(m, "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23");
+    model_set(m,
+              "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23");
     model_set(m, "fileReservedTime=0");
     /* Tiered messages block a drain until they expire, so the first group has one or the other. */
     m->blocks_drain = model_draw(m, 2);
@@ -84,7 +85,8 @@ static void on_receive(struct model *m, void *state, struct send *s, int reader,
     int64_t log_offset = message->arrival->log_offset; /* gRPC does not tell it. */
     if (!leader || log_offset <= 0 || s->topic == TOPIC_COMPACTED) return;
     if (host_has_log_file(leader, log_offset, GROUP_LOG_FILE_BYTES)) return;
-    model_count(m, m->history.readers[reader].pops ? "pops from the tier" : "pulls from the tier", 1);
+    model_count(m, m->history.readers[reader].pops ? "pops from the tier" : "pulls from the tier",
+                1);
     model_use(m, "tier", s);
 }
 

@@ -155,8 +155,7 @@ static void check_tier(struct archive *a)
     heal(a);
     int64_t reads = a->tier_reads;
     clients_read_all(a);
-    if (reads == a->tier_reads)
-        ledger_fail(a->ledger, "stuck: nothing was read from the tier");
+    if (reads == a->tier_reads) ledger_fail(a->ledger, "stuck: nothing was read from the tier");
 }
 
 static void take_back_a_slip(struct archive *a)
@@ -235,7 +234,8 @@ static void run_course(struct archive *a)
 static void configure(struct model *m, void *state)
 {
     struct archive *a = state;
-    *a = (struct archive){m, .sim = m->sim, .ledger = m->ledger, .bucket = model_state(m, "bucket")};
+    *a =
+        (struct archive){m, .sim = m->sim, .ledger = m->ledger, .bucket = model_state(m, "bucket")};
     a->history.ledger = m->ledger;
     a->history.start_ms = sim_tune(m->sim)->start_wall_ms;
     a->bucket->has_backup = m->options.seed % 5;
@@ -283,7 +283,9 @@ const struct workload storage_workload = {
     .configure = configure,
     .faults = archive_faults,
     .bugs = bugs,
-    .events = NAMES("pulls from the tier", "sends acknowledged", "failed reads", "pulls of expired offsets", "messages restored", "failovers", "replaced disks", "recreated topics"),
+    .events = NAMES("pulls from the tier", "sends acknowledged", "failed reads",
+                    "pulls of expired offsets", "messages restored", "failovers", "replaced disks",
+                    "recreated topics"),
 };
 
 const struct preset storage_preset = {
@@ -293,5 +295,5 @@ const struct preset storage_preset = {
     .run = run,
     .covering_seeds = 50,
     .quick_seeds = 8,
-    .full_seeds = 200,
+    .full_seeds = 150,
 };

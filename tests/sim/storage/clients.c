@@ -17,7 +17,8 @@ struct request {
     int64_t end; /* Of a pull: the host must know the offsets below it. */
 };
 
-static struct request begin_request(struct archive *a, struct host *h, enum topic_id topic, int queue)
+static struct request begin_request(struct archive *a, struct host *h, enum topic_id topic,
+                                    int queue)
 {
     const struct topic_history *t = &a->history.topics[topic];
     return (struct request){

@@ -48,8 +48,12 @@ static void impair_disk(struct archive *a, struct host *h)
     if (!h->process) return;
     log_info("sim.disk_fault host=%s fault=%d ms=%d", h->ip, fault, ms);
     if (fault == 0) sim_process_delay_work(h->process, archive_draw(a, 500));
-    if (fault == 1) sim_fs_fail(h->disk, SIM_OPEN, 1 + (uint64_t)archive_draw(a, 30), archive_draw(a, 2), ERR_IO);
-    if (fault == 2) sim_fs_fail(h->disk, SIM_READ, 1 + (uint64_t)archive_draw(a, 30), archive_draw(a, 2), ERR_IO);
+    if (fault == 1)
+        sim_fs_fail(h->disk, SIM_OPEN, 1 + (uint64_t)archive_draw(a, 30), archive_draw(a, 2),
+                    ERR_IO);
+    if (fault == 2)
+        sim_fs_fail(h->disk, SIM_READ, 1 + (uint64_t)archive_draw(a, 30), archive_draw(a, 2),
+                    ERR_IO);
     sim_after(a->sim, ms, repair_disk, h);
 }
 
