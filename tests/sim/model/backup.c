@@ -211,4 +211,5 @@ const struct workload backup_workload = {
     .operations = (const struct operation[]){{"lose-site", lose_site, may_lose_site}, {0}},
     .events = NAMES("pops restored", "timers restored", "transactions restored"),
     .features = NAMES("restore"),
+    .never_meet = NAMES("restore,broadcast"), /* The broadcaster runs only without faults. */
 };

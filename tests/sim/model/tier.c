@@ -107,4 +107,5 @@ const struct workload tier_workload = {
     .operations = operations,
     .events = NAMES("pops from the tier", "pulls from the tier"),
     .features = NAMES("tier"),
+    .never_meet = NAMES("tier,broadcast"), /* The broadcaster runs only without faults. */
 };
