@@ -49,6 +49,7 @@ struct draft {
     int64_t seal;
     int64_t next; /* The position's, after the records so far. */
     int64_t allowance;
+    int64_t cold_original; /* The offset here of the last echo, if it is not in memory; or -1. */
     bool has_light_queues;
     bool awaits_listing; /* The next record is pulled again after a pause. */
 };
@@ -144,11 +145,13 @@ static bool add_copy(struct draft *draft, const struct message *record,
 }
 
 /* A power cut or a deletion may have given the offset to another message. */
-static bool has_original(const struct draft *draft, const struct mark *mark)
+static bool has_original(struct draft *draft, const struct mark *mark)
 {
     struct broker *b = draft->stream->topic->source->mirror->broker;
     int64_t store_ms = store_time_of(b->store, draft->topic->config.name,
                                      draft->stream->position->queue->id, mark->offset);
+    draft->cold_original =
+        store_is_cold(b->store) && !store_needs_tier(b->store) ? mark->offset : -1;
     if (!store_is_cold(b->store)) return store_ms == mark->store_ms;
     store_forget_cold(b->store);
     return false;
@@ -331,6 +334,13 @@ static void apply_passages(struct append *append)
     stats_add(&b->stats, BROKER_PUT_NUMS, b->cluster, copied);
 }
 
+static void free_append(struct append *append)
+{
+    err_free(append->obstacle);
+    buf_done(&append->passages);
+    free(append);
+}
+
 static void finish(struct append *append)
 {
     struct mirror *mirror = append->mirror;
@@ -352,9 +362,7 @@ static void finish(struct append *append)
             append->obstacle = NULL;
         }
     }
-    err_free(append->obstacle);
-    buf_done(&append->passages);
-    free(append);
+    free_append(append);
 }
 
 static void on_stored(void *ctx, err_t e)
@@ -441,6 +449,45 @@ static void store_draft(struct draft *draft, struct append *append)
     free(places);
 }
 
+/* --- originals that are not in memory --- */
+
+enum { FETCHES_MAX = 16 }; /* for one pull */
+
+static void on_fetched(struct store_fetch *fetch)
+{
+    struct stream *stream = LIST_OWNER(fetch, struct stream, fetch);
+    struct buf records = stream->pulled;
+    stream->pulled = BUF_EMPTY;
+    if (!stream->topic->source->mirror->broker->stopping)
+        append_records(stream, buf_slice(&records));
+    buf_done(&records);
+}
+
+/* An echo stands for those before it, so only the last one of a pull is worth a read from the disk.
+ * Returns true if append_records() runs again after that read. */
+static bool fetch_original(const struct draft *draft, struct slice records)
+{
+    struct stream *stream = draft->stream;
+    struct store *store = stream->topic->source->mirror->broker->store;
+    if (draft->cold_original < 0 || stream->fetches++ >= FETCHES_MAX) return false;
+    store_time_of(store, draft->topic->config.name, stream->position->queue->id,
+                  draft->cold_original);
+    if (!store_is_cold(store)) return false;
+    buf_put_slice(&stream->pulled, records);
+    stream->fetch = (struct store_fetch){.done = on_fetched};
+    store_fetch(store, &stream->fetch);
+    return true;
+}
+
+static void begin_append(struct draft *draft, struct append *append)
+{
+    list_add(&append->mirror->appends, &append->node);
+    draft->stream->append = append;
+    draft->stream->fetches = 0;
+    append->position->is_appending = true;
+    store_draft(draft, append);
+}
+
 void append_records(struct stream *stream, struct slice records)
 {
     struct source *source = stream->topic->source;
@@ -466,6 +513,7 @@ void append_records(struct stream *stream, struct slice records)
         .seal = mark_seal(topic->config.name, position->queue->id),
         .next = position->next,
         .allowance = allowance,
+        .cold_original = -1,
     };
     struct append *append = must_alloc(sizeof *append);
     *append = (struct append){.mirror = mirror,
@@ -474,15 +522,16 @@ void append_records(struct stream *stream, struct slice records)
                               .cursor = stream->cursor,
                               .log_start = store_log_max(b->store),
                               .unanswered = 1};
-    list_add(&mirror->appends, &append->node);
-    stream->append = append;
-    position->is_appending = true;
     append->obstacle = add_records(&draft, append, records);
-    store_draft(&draft, append);
-    if (mirror->spec.max_rate) mirror->tokens -= (double)(allowance - draft.allowance);
+    if (fetch_original(&draft, records)) {
+        free_append(append);
+    } else {
+        begin_append(&draft, append);
+        if (mirror->spec.max_rate) mirror->tokens -= (double)(allowance - draft.allowance);
+        if (!--append->unanswered) finish(append);
+    }
     buf_done(&draft.messages);
     buf_done(&draft.properties);
-    if (!--append->unanswered) finish(append);
 }
 
 /* --- for the mirror --- */

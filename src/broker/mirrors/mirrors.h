@@ -150,7 +150,8 @@ struct source {
     int64_t consumed_ms; /* When that table was requested. */
     struct map groups;   /* name -> struct source_group */
     struct source_pending pending;
-    struct store_fetch fetch; /* Of a queue here, for the next translation. */
+    struct store_fetch fetch;  /* Of a queue here, for which the translation waits. */
+    int32_t translated_queues; /* Of the row in which it waits. */
     int64_t fresh_until_ms;
     int64_t measured_wall_ms; /* The start of the last survey that ended; -1: none has. */
 };
@@ -180,6 +181,9 @@ struct stream {
     struct list_node in_ready;
     struct timer rest;
     struct append *append;
+    struct store_fetch fetch; /* Of a message here that has come back in `pulled`. */
+    struct buf pulled;
+    int fetches;             /* for those records */
     struct view_pull *views; /* NULL unless one is in flight in place of a pull. */
     enum stream_mode mode;
     bool is_parked; /* Its queue is not listed, and nothing of it is under way. */
@@ -351,8 +355,9 @@ void kept_offsets_judge_group(const struct source *source, struct source_group *
 /* --- translate.c --- */
 
 /* Moves the groups' offsets here, for a bounded part of the source's table from *at on. Returns
- * true when the table is done, and the groups' facts are those of this table. */
-bool translate_some(struct source *source, size_t *at);
+ * true when the table is done, and the groups' facts are those of this table. After false,
+ * the store may be cold. `gives_up` then lets the next call pass over that queue. */
+bool translate_some(struct source *source, size_t *at, bool gives_up);
 
 /* --- status.c --- */
 

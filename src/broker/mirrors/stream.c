@@ -467,6 +467,8 @@ void stream_free(struct stream *stream)
 {
     stream->position->trusted_ms = INT64_MAX;
     append_forget_stream(stream->append);
+    store_fetch_cancel(&stream->fetch);
+    buf_done(&stream->pulled);
     timer_stop(mirror_of(stream)->broker->tasks, &stream->rest);
     list_remove(&stream->in_ready);
     trouble_clear(&stream->trouble);

@@ -292,6 +292,7 @@ static void begin_round(struct survey *survey)
     survey->began_ms = tasks_mono_ms(tasks);
     survey->began_wall_ms = tasks_wall_ms(tasks);
     survey->bytes = 0;
+    survey->source->translated_queues = 0;
     survey->pending = (struct source_pending){UNKNOWN, UNKNOWN, UNKNOWN};
     enter_step(survey, 0);
 }
@@ -328,6 +329,28 @@ static void end_round(struct survey *survey)
     schedule(survey, is_connected || source->is_ours ? pause_ms : RETRY_MS);
 }
 
+static void on_fetched(struct store_fetch *fetch);
+
+static void translate(struct survey *survey, bool gives_up)
+{
+    struct source *source = survey->source;
+    struct store *store = source->mirror->broker->store;
+    if (translate_some(source, &survey->entries, gives_up)) {
+        end_round(survey);
+    } else if (store_is_cold(store)) {
+        source->fetch = (struct store_fetch){.done = on_fetched};
+        store_fetch(store, &source->fetch);
+    } else {
+        schedule(survey, 0);
+    }
+}
+
+static void on_fetched(struct store_fetch *fetch)
+{
+    struct source *source = LIST_OWNER(fetch, struct source, fetch);
+    if (!source->mirror->broker->stopping) translate(source->survey, fetch->error != NULL);
+}
+
 static void proceed(void *ctx)
 {
     struct survey *survey = ctx;
@@ -342,11 +365,11 @@ static void proceed(void *ctx)
         if (step_of(survey)->ask(survey)) return;
     }
     bool has_offsets = survey->step == STEPS && source->consumed_ms >= survey->began_ms;
-    if (has_offsets && !translate_some(source, &survey->entries)) {
-        schedule(survey, 0);
-        return;
+    if (has_offsets) {
+        translate(survey, false);
+    } else {
+        end_round(survey);
     }
-    end_round(survey);
 }
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)

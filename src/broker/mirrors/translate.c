@@ -53,26 +53,14 @@ static bool is_read_here(struct broker *b, const struct consumed_topic *row, int
            (at.pops.popped_ms && at.pops.popped_ms > since_ms);
 }
 
-static void on_fetched(struct store_fetch *fetch)
-{
-    (void)fetch; /* The next survey asks again. */
-}
-
 /* Returns the group's offset in the queue afterwards. */
-static int64_t advance_offset(struct translation *t, struct target_queue *queue)
+static int64_t advance_offset(struct translation *t, struct target_queue *queue, int64_t min)
 {
     const struct mirror *mirror = t->source->mirror;
     struct broker *b = mirror->broker;
     const struct consumed_topic *row = t->row;
     int64_t committed = offsets_query(b->offsets, row->topic, row->group, queue->id);
-    int64_t min = store_min_offset(b->store, row->topic, queue->id);
     int64_t max = store_max_offset(b->store, row->topic, queue->id);
-    if (store_is_cold(b->store)) {
-        t->source->fetch.done = on_fetched;
-        if (!t->source->fetch.job) store_fetch(b->store, &t->source->fetch);
-        store_forget_cold(b->store);
-        min = 0;
-    }
     int64_t current = committed > min ? committed : min;
     /* Another mirror's copies are not always taken to the source, so they leave no echo. */
     bool trusts_echoes = mirror->owner->all.count == 1;
@@ -84,11 +72,11 @@ static int64_t advance_offset(struct translation *t, struct target_queue *queue)
     return offset;
 }
 
-static void translate_queue(struct translation *t, const struct stream *stream)
+static void translate_queue(struct translation *t, const struct stream *stream, int64_t min)
 {
     const struct position *position = stream->position;
     struct group_facts *facts = t->facts;
-    int64_t offset = advance_offset(t, position->queue);
+    int64_t offset = advance_offset(t, position->queue, min);
     int64_t consumed = consumed_offset(t->row, position->queue->id);
     facts->digest = facts->digest * 31 + (uint64_t)consumed;
     if (position->trusted_ms > t->source->consumed_ms || stream->max == UNKNOWN) {
@@ -104,8 +92,8 @@ static void translate_queue(struct translation *t, const struct stream *stream)
         source_number(position->first - (consumed > stream->min ? consumed : stream->min));
 }
 
-/* Returns the number of queues that it looked at. */
-static int32_t translate_row(struct source *source, const struct consumed_topic *row)
+/* Returns the number of queues that it looked at, or -1 if it needs the disk. */
+static int32_t translate_row(struct source *source, const struct consumed_topic *row, bool gives_up)
 {
     struct broker *b = source->mirror->broker;
     struct source_group *group = map_get(&source->groups, row->group);
@@ -116,8 +104,17 @@ static int32_t translate_row(struct source *source, const struct consumed_topic 
         return 0;
     }
     struct translation t = {source, row, &group->gathered, local_group_is_online(b, row->group)};
-    for (int32_t i = 0; i < topic->queues; i++)
-        translate_queue(&t, topic->streams[i]);
+    for (; source->translated_queues < topic->queues; source->translated_queues++) {
+        const struct stream *stream = topic->streams[source->translated_queues];
+        int64_t min = store_min_offset(b->store, row->topic, stream->position->queue->id);
+        if (!store_is_cold(b->store)) {
+            translate_queue(&t, stream, min);
+            continue;
+        }
+        if (!gives_up) return -1;
+        store_forget_cold(b->store);
+        group->gathered.is_unsure = true;
+    }
     return topic->queues;
 }
 
@@ -135,15 +132,20 @@ static void publish_facts(struct source *source)
     }
 }
 
-bool translate_some(struct source *source, size_t *at)
+bool translate_some(struct source *source, size_t *at, bool gives_up)
 {
     const struct map_entry *entry;
     for (int32_t budget = QUEUES_PER_TURN; budget > 0;) {
-        if (!(entry = map_next(&source->consumed.rows, at))) {
+        size_t next = *at;
+        if (!(entry = map_next(&source->consumed.rows, &next))) {
             publish_facts(source);
             return true;
         }
-        budget -= 1 + translate_row(source, entry->value);
+        int32_t queues = translate_row(source, entry->value, gives_up);
+        if (queues < 0) break;
+        source->translated_queues = 0;
+        *at = next;
+        budget -= 1 + queues;
     }
     return false;
 }

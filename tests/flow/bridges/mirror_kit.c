@@ -1,6 +1,7 @@
 #include "flow/bridges/mirror_kit.h"
 
 #include "base/json.h"
+#include "flow/eviction.h"
 #include "namesrv/namesrv.h"
 
 #include <stdio.h>
@@ -44,7 +45,7 @@ struct world *world_join(struct sim *sim)
 
 struct world *world_new(uint64_t seed)
 {
-    struct sim_options options = sim_options_default(seed);
+    struct sim_options options = flow_sim_options(seed);
     struct world *world = world_join(sim_new(&options));
     world->owns_sim = true;
     return world;
@@ -98,6 +99,7 @@ void node_start(struct flow *flow, const char *settings)
     flow->loop = sim_loop_new(flow->process);
     sim_fs_warm(flow->disk);
     sim_call(flow->loop, start_broker, flow);
+    flow_start_evicting(flow);
     flow->caller = caller_open(flow->sim, flow->client_loop, flow->advertised, FLOW_PORT);
 }
 
