@@ -1,4 +1,5 @@
 #include "admin/group/group.h"
+#include "base/clamped.h"
 
 #include <stdlib.h>
 
@@ -155,8 +156,8 @@ static void put_queue(struct table *t, const struct consume_offsets *q, struct s
     row_number(t, consume_lag(q));
     row_number(t, consume_in_flight(q));
     row_time(t, q->last_ms);
-    s->diff += consume_lag(q);
-    s->inflight += consume_in_flight(q);
+    s->diff = clamped_plus(s->diff, consume_lag(q));
+    s->inflight = clamped_plus(s->inflight, consume_in_flight(q));
 }
 
 void group_outcome_progress(struct job *j)

@@ -1,6 +1,7 @@
 /* Measures a group's rates from two readings of its offsets. The brokers' own rates would not do:
  * they average the last minute, and count messages when they are fetched, not when consumed. */
 #include "admin/scale/scale.h"
+#include "base/clamped.h"
 
 #include "admin/topic/logical.h"
 
@@ -13,7 +14,7 @@ static void read_sample(struct job *j, const struct reply *r, struct scale_sampl
     out->taken = true;
     for (size_t i = 0; i < stats.queues.count; i++) {
         out->end_offsets += stats.queues.items[i].broker_offset;
-        out->lag += consume_lag(&stats.queues.items[i]);
+        out->lag = clamped_plus(out->lag, consume_lag(&stats.queues.items[i]));
     }
 }
 

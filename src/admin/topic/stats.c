@@ -1,5 +1,6 @@
 /* statsAll: what topics took and groups got in the last minute, what they took in a day, and how far groups are behind. */
 #include "admin/topic/topic.h"
+#include "base/clamped.h"
 #include "base/text.h"
 
 #include <stdlib.h>
@@ -94,7 +95,8 @@ static void on_group_counts(struct job *j)
         if (r->heard.code == 0 && r->tag && r->body.n && slice_starts(r->body, SLICE("{\"consumeTps\""))) {
             err_t e = bean_decode(&consume_stats_bean, r->body, job_arena(j), "consume stats", &s);
             for (size_t k = 0; !e && k < s.queues.count; k++)
-                ((struct traffic *)r->tag)->behind += consume_lag(&s.queues.items[k]);
+                ((struct traffic *)r->tag)->behind =
+                    clamped_plus(((struct traffic *)r->tag)->behind, consume_lag(&s.queues.items[k]));
             err_free(e);   /* the row says 0 then */
         } else {
             add_traffic(j, r);

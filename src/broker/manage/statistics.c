@@ -1,4 +1,5 @@
 #include "auth/guard.h"
+#include "base/clamped.h"
 #include "broker/accounts/access.h"
 #include "broker/classes/classes.h"
 #include "broker/dedup/drops.h"
@@ -209,8 +210,9 @@ static bool read_next_queue(struct progress_walk *p, struct slice topic, struct 
     read_consume_offsets(p->walk.broker, topic, group, (int32_t)p->stats->queues.count, &found);
     if (store_is_cold(p->walk.broker->store)) return false;
     found.queue.broker = p->broker_name;
-    p->all->lag += found.broker_offset - found.consumer_offset + found.pop_in_flight;
-    p->all->inflight += consume_in_flight(&found);
+    int64_t lag = clamped_minus(found.broker_offset + found.pop_in_flight, found.consumer_offset);
+    p->all->lag = clamped_plus(p->all->lag, lag);
+    p->all->inflight = clamped_plus(p->all->inflight, consume_in_flight(&found));
     if (found.consumer_offset > 0) p->walk.budget -= COST_OF_READ;
     struct consume_offsets *row = ADD(p, p->stats->queues);
     if (row) *row = found;
