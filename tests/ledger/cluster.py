@@ -158,7 +158,14 @@ class LedgerCluster(Cluster):
 
     def add_user(self, name, rights):
         """`rights` has the actions for each resource. The password is the name and "-secret"."""
-        self.admin("user", "create", name, "--password", f"{name}-secret")
+        user = name, "--password", f"{name}-secret"
+
+        def is_created():
+            """A creation that failed during an election may have taken effect."""
+            tries = (self.admin.run("user", verb, *user) for verb in ("create", "update"))
+            return any(done.returncode == 0 for done in tries)
+
+        self.wait_for(f"the user {name}", is_created)
         for resource, actions in rights.items():
             options = "--resources", resource, "--actions", actions, "--decision", "Allow"
             self.change("acl", "create", name, *options)

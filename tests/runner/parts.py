@@ -134,7 +134,7 @@ def fuzz(plan):
 
 def ledger(plan):
     """A case with load keeps two cores busy, so the full run takes the cases one at a time."""
-    options = {"cores": 1.5, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 2)}}
+    options = {"cores": 1.5, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 1, 2)}}
     options |= {"seconds": plan.pick(140, 200), "needs": CLIENTS + plan.pick((), RELEASES)}
     if not plan.is_full:
         yield plan.suite("ledger/run", "ledger/run", "--quick", **options)
@@ -142,6 +142,20 @@ def ledger(plan):
     source = (ROOT / "tests/ledger/run").read_text()
     for case in re.findall(r"^@suite\.case\n(?:@.*\n)*def (\w+)", source, re.M):
         yield plan.suite(f"ledger/{case}", "ledger/run", case, kind=Kind.ALONE, **options)
+    for build in "sanitized", "threads":
+        yield from under_sanitizer(plan, build)
+
+
+def under_sanitizer(plan, build):
+    server = plan.builds.directories[build] / "src/app/skylark"
+    options = {"targets": [f"{build}:skylark"], "needs": CLIENTS}
+    for area, name in ("cluster", "shards"), ("storage", "tier"):
+        command = [f"tests/system/{area}/{name}", server, "--quick"]
+        yield Job(f"ledger/{build}-{name}", command, **options)
+    options |= {"kind": Kind.ALONE, "seconds": 120, "env": {"STEPS": "kill_leader"}}
+    case = "everything_runs_at_once" if plan.is_night else "every_due_delivery_happens"
+    if build == "sanitized" or plan.is_night:
+        yield Job(f"ledger/{build}-run", ["tests/ledger/run", server, case], **options)
 
 
 def readme(plan):
