@@ -398,3 +398,15 @@ TEST(access, why_names_the_entry_that_decides_for_a_user)
     EXPECT_EQ(ask(f, "writer", REQUEST_WHY_SEND, "topic=mine&user=reader"), REFUSED);
     flow_stop(f);
 }
+
+/* The invariants QU1 and QU3 check the counts. */
+TEST(access, a_closed_connection_and_a_deleted_topic_leave_their_users_counts)
+{
+    struct flow *f = access_start(NULL);
+    access_send(f, "writer", "mine", "");
+    caller_close(f->caller);
+    f->caller = flow_caller(f);
+    EXPECT_EQ(access_ask(f, "root", REQUEST_DELETE_TOPIC_IN_BROKER, "", "topic=theirs")->code, 0);
+    sim_run_for(f->sim, 1000);
+    flow_stop(f);
+}
