@@ -25,7 +25,7 @@ sim_workload(../mqtt/engine_hooks.c ../mqtt/run.c ../mqtt/schedule.c ../mqtt/sit
 # Servers
 sim_workload(cluster.c)
 sim_workload(side_producer.c users.c quotas.c)
-sim_workload(eviction.c WRAPS store_fetch)
+sim_workload(eviction.c WRAPS store_fetch store_close)
 sim_workload(bucket.c bucket_audit.c tier.c backup.c USES fake_object_store backup
   WRAPS store_tier_position)
 sim_workload(../storage/archive.c ../storage/clients.c ../storage/faults.c ../storage/history.c

@@ -14,6 +14,21 @@ void __wrap_store_fetch(struct store *s, struct store_fetch *fetch)
     __real_store_fetch(s, fetch);
 }
 
+__typeof__(store_close) __real_store_close, __wrap_store_close;
+
+/* Closing a store may wait for the disk. A killed host's store is closed outside of a turn. */
+err_t __wrap_store_close(struct store *s)
+{
+    struct replica_group *first = broker_watch_warms_disks ? model_current()->groups[0] : NULL;
+    for (struct replica_group *g = first; g; g = g->next) {
+        EACH_HOST(g, h)
+        {
+            if (h->process) sim_fs_warm(h->disk);
+        }
+    }
+    return __real_store_close(s);
+}
+
 static void configure(struct model *m, void *state)
 {
     struct sim_options *network = sim_tune(m->sim);

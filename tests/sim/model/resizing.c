@@ -92,7 +92,13 @@ static void remove_group(struct model *m, void *state)
 {
     (void)state;
     if (model_draw(m, 2)) cluster_switch_group(m->groups[0], false);
-    command_run(m, "broker remove broker-a --yes");
+    if (!m->has_faults) {
+        command_run(m, "broker remove broker-a --yes");
+    } else if (!command_finish(command_start(m, "broker remove broker-a --yes"))) {
+        /* A drained group can be fenced again for a moment, and must run to leave that state. */
+        cluster_switch_group(m->groups[0], true);
+        command_run(m, "broker remove broker-a --yes");
+    }
     if (!model_draw(m, 3)) cluster_switch_group(m->groups[0], true);
     model_run_for(m, RETURN_MS);
     cluster_switch_group(m->groups[0], false);
