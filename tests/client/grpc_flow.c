@@ -186,6 +186,25 @@ TEST(grpc, an_ordered_message_is_tried_as_often_as_its_group_allows_and_not_sixt
     stop(s);
 }
 
+TEST(grpc, the_rest_of_an_ordered_batch_waits_for_the_acknowledgement_of_its_first_part)
+{
+    struct scene *s = start(7);
+    struct slice group = SLICE("{\"groupName\":\"takers\",\"consumeMessageOrderly\":true}");
+    for (int i = 0; i < CLUSTER_BROKERS; i++)
+        answer_free(world_ask(s->w, i, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group));
+    EXPECT_EQ(receive(s, 4, 300), 0);
+    sim_run_for(s->w->sim, 10000);
+    world_send(s->w, 0, 64, NULL);
+    sim_run_for(s->w->sim, 1000);
+    EXPECT_EQ(receive(s, 32, 0), 0);
+    sim_run_for(s->w->sim, 1000);
+    int received = 0;
+    for (; receive(s, 1, 5000); received++)
+        EXPECT_EQ(sky_message_queue_offset(sky_messages_at(s->last.messages, 0)), 0);
+    EXPECT(received > 1);
+    stop(s);
+}
+
 TEST(grpc, the_other_proxy_takes_over_from_one_that_drains_or_falls_silent)
 {
     for (int silent = 0; silent < 2; silent++) {
