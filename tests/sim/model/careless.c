@@ -231,6 +231,7 @@ static const struct planted_bug bugs[] = {
 
 const struct workload careless_workload = {
     .name = "careless",
+    .percent = 25,
     .state_bytes = sizeof(struct careless),
     .configure = configure,
     .start = start,

@@ -256,6 +256,7 @@ static const struct planted_bug bugs[] = {
 
 const struct workload dedup_workload = {
     .name = "dedup",
+    .percent = 35,
     .state_bytes = sizeof(struct deduplication),
     .configure = configure,
     .start = start,

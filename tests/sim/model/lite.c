@@ -172,6 +172,7 @@ static void stop(struct model *m, void *state)
 
 const struct workload lite_workload = {
     .name = "lite",
+    .percent = 25,
     .state_bytes = sizeof(struct lite_clients),
     .configure = configure,
     .start = start,

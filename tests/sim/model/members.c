@@ -38,6 +38,7 @@ static void scale_groups(struct model *m, void *state)
 
 const struct workload members_workload = {
     .name = "members",
+    .percent = 35,
     .state_bytes = sizeof(struct extra_members),
     .start = add_members,
     .operations = (const struct operation[]){{"scale-groups", scale_groups}, {0}},
@@ -74,6 +75,7 @@ static void check_broker(struct model *m, void *state, struct send *s, int reade
 
 const struct workload grpc_consumers_workload = {
     .name = "grpc-consumers",
+    .percent = 30,
     .start = add_grpc_groups,
     .on_receive = check_broker,
     .features = NAMES("grpc-receive"),
@@ -126,6 +128,7 @@ void __wrap_stranded_begin_round(struct broker *b)
 
 const struct workload changing_group_workload = {
     .name = "changing-group",
+    .percent = 25,
     .state_bytes = sizeof(struct changing_group),
     .start = add_changing_group,
     .on_receive = note_changed_receipt,

@@ -163,6 +163,7 @@ static bool part_sites(struct model *m, struct replica_group *g)
 
 const struct workload mirrors_workload = {
     .name = "mirrors",
+    .percent = 25,
     .state_bytes = sizeof(struct second_site),
     .start = start,
     .step = step,

@@ -46,6 +46,7 @@ static void pause_rule(struct model *m, void *state)
 
 const struct workload rules_workload = {
     .name = "rules",
+    .percent = 30,
     .configure = configure,
     .start = start,
     .operations = (const struct operation[]){{"pause-rule", pause_rule}, {0}},
