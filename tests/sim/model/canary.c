@@ -1,5 +1,5 @@
-/* canary.c: a group with two subscription classes, whose canary comes and goes. The group as a whole
- * is owed every message, so the stable class must inherit those of the canary. */
+/* canary.c: a group with two subscription classes, whose canary comes and goes. The group as a
+ * whole is owed every message, so the stable class must inherit those of the canary. */
 #include "broker/classes/classes_state.h"
 #include "sim/model/consumers.h"
 

@@ -245,7 +245,7 @@ const struct workload careless_workload = {
 
 const struct preset careless_preset = {
     .name = "careless",
-    .workloads = "cluster,consumers,careless",
+    .workloads = "cluster,producers,consumers,careless",
     .covering_seeds = 150,
     .quick_seeds = 8,
     .full_seeds = 150,

@@ -57,7 +57,8 @@ static struct send *receive(struct consumer *c, const struct sky_message *messag
     int group = sky_message_broker(message)[strlen("broker-")] - 'a';
     struct position at = {1 + group + GROUPS * sky_message_queue_id(message),
                           sky_message_queue_offset(message)};
-    struct send *s = history_receive(&c->model->history, c->reader, body, at, tasks_wall_ms(&c->loop->tasks));
+    struct send *s =
+        history_receive(&c->model->history, c->reader, body, at, tasks_wall_ms(&c->loop->tasks));
     if (s) note_receipt(c, s, message);
     return s;
 }
@@ -88,8 +89,7 @@ static enum sky_consumed on_pushed(void *user, struct sky_consume_context *conte
     int32_t level = choose_retry_level(c, s, messages[0]);
     bool may_fail = c->reader == ORDERED_PULL || c->kind.uses_grpc;
     sky_consume_context_set_delay_level(context, level);
-    if (level || (may_fail && fails_by_chance(c, messages[0])))
-        return SKY_CONSUME_LATER;
+    if (level || (may_fail && fails_by_chance(c, messages[0]))) return SKY_CONSUME_LATER;
     history_consume(&c->model->history, c->reader, s);
     return SKY_CONSUMED;
 }

@@ -1,7 +1,7 @@
 /* dedup.c: the shared topics deduplicate. No broker group may store a retry, or drop a new message.
  *
- * Three applications send as Apache RocketMQ's remoting clients do: one resends with a DEDUP_ID, one
- * reuses its message object, and one sends consumed messages on with their properties.
+ * Three applications send as Apache RocketMQ's remoting clients do: one resends with a DEDUP_ID,
+ * one reuses its message object, and one sends consumed messages on with their properties.
  */
 #include "codec/dedup.h"
 #include "broker/dedup/state.h"
@@ -218,7 +218,8 @@ __typeof__(dedup_mark_is_copied) __real_dedup_mark_is_copied, __wrap_dedup_mark_
 /* Release 0.3.0 remembered every content of a message id, and took each match for a retry. */
 static uint64_t table_hash(uint64_t hash)
 {
-    return bug_is_planted("reused-object-dropped") ? hash ^ (hash & DEDUP_CONTENT_BITS) << 32 : hash;
+    return bug_is_planted("reused-object-dropped") ? hash ^ (hash & DEDUP_CONTENT_BITS) << 32
+                                                   : hash;
 }
 
 void __wrap_dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset,

@@ -55,7 +55,8 @@ static void add_grpc_groups(struct model *m, void *state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
-        struct consumer_kind kind = {model_draw(m, 2), .uses_grpc = true, .feature = "grpc-receive"};
+        struct consumer_kind kind = {model_draw(m, 2), .uses_grpc = true,
+                                     .feature = "grpc-receive"};
         command_run(m, "group create %s --consume-message-orderly %s", groups[i].name,
                     groups[i].is_ordered ? "true" : "false");
         consumer_add(m, history_add_reader(&m->history, &groups[i]), kind);

@@ -120,7 +120,8 @@ static void step(struct model *m, void *state)
 {
     struct second_site *site = state;
     sim_process_set_clock(site->process, m->skipped_ms);
-    if (site->producer.is_busy || !model_wants_send(m) || model_draw(m, SENDS_PER_SITE_SEND)) return;
+    if (site->producer.is_busy || !model_wants_send(m) || model_draw(m, SENDS_PER_SITE_SEND))
+        return;
     struct send *s = history_add(&m->history, TOPIC_PLAIN, 0);
     if (s) raw_client_send(&site->producer, SITE_BROKER, s, SLICE(""), NULL);
 }

@@ -44,8 +44,8 @@ static void on_sent(void *user, const struct sky_error *e, const struct sky_rece
     int took_ms = (int)(sim_now_ms(m->sim) - p->sent_ms);
     const char *result = e ? sky_error_text(e) : sky_receipt_broker(receipt);
     p->in_flight = NULL;
-    log_info("sim.sent id=%s topic=%s key=%d ms=%d result=\"%s\"", s->id, m->history.topics[s->topic].name,
-             s->key, took_ms, result);
+    log_info("sim.sent id=%s topic=%s key=%d ms=%d result=\"%s\"", s->id,
+             m->history.topics[s->topic].name, s->key, took_ms, result);
     if (!e && sky_receipt_stored(receipt) == SKY_STORED) {
         history_acknowledge(&m->history, s);
         if (p->feature) model_use(m, p->feature, s);
@@ -69,7 +69,8 @@ static void delay(struct producer *p, struct sky_message *message)
 static void transmit(struct producer *p, struct send *s)
 {
     struct model *m = p->model;
-    struct sky_message *message = sky_message_new(m->history.topics[s->topic].name, s->id, strlen(s->id));
+    struct sky_message *message =
+        sky_message_new(m->history.topics[s->topic].name, s->id, strlen(s->id));
     struct sky_send_options *how = sky_send_options_new();
     __typeof__(sky_producer_send_async) *send = sky_producer_send_async;
     int kind = model_draw(m, 8);
