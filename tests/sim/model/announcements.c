@@ -6,16 +6,25 @@
 
 enum { PHRASE_BYTES = 96 };
 
+static long add_numbers_after(const char *output, const char *phrase)
+{
+    long sum = 0;
+    for (const char *at = output; (at = strstr(at, phrase)); at++)
+        sum += strtol(at + strlen(phrase), NULL, 10);
+    return sum;
+}
+
 int announcements_count(const char *output, const char *group)
 {
     if (strstr(output, "an unknown number of")) return SENDS_MAX;
     long messages = 0;
     for (const char *const *verb = NAMES("has not consumed", "skips"); *verb; verb++) {
         char phrase[PHRASE_BYTES];
-        int bytes = snprintf(phrase, sizeof phrase, "warning: group %s %s ", group, *verb);
-        for (const char *at = output; (at = strstr(at, phrase)); at += bytes)
-            messages += strtol(at + bytes, NULL, 10);
+        snprintf(phrase, sizeof phrase, "warning: group %s %s ", group, *verb);
+        messages += add_numbers_after(output, phrase);
     }
+    /* A deletion does not name a group that has been offline since the topic was created. */
+    if (!messages) messages = add_numbers_after(output, "topic delete: warning: ");
     return messages < SENDS_MAX ? (int)messages : SENDS_MAX;
 }
 
