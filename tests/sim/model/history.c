@@ -123,8 +123,8 @@ static void check_order(struct history *h, int reader, struct send *s, struct po
     }
 }
 
-struct send *history_receive(struct history *h, int reader, struct slice body,
-                             struct position at, int64_t wall_ms)
+struct send *history_receive(struct history *h, int reader, struct slice body, struct position at,
+                             int64_t wall_ms)
 {
     const struct reader_group *group = &h->readers[reader];
     struct send *s = history_find(h, body);

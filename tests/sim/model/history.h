@@ -39,9 +39,9 @@ struct reader_group {
     const char *name;
     unsigned topics;
     bool pops, is_ordered;
-    bool starts_late; /* at the first message, when the faults have ended */
-    bool is_external; /* Its workload runs it, and not consumers.c. */
-    bool may_repeat;  /* even without faults */
+    bool starts_late;                      /* at the first message, when the faults have ended */
+    bool is_external;                      /* Its workload runs it, and not consumers.c. */
+    bool may_repeat;                       /* even without faults */
     bool (*selects)(const struct send *s); /* its filter; NULL: all */
 };
 
@@ -95,8 +95,8 @@ struct send *history_find(struct history *h, struct slice body);
 struct send *history_add(struct history *h, int topic, int key);
 void history_acknowledge(struct history *h, struct send *s);
 /* Checks a message that a consumer has received. Returns NULL if no producer sent it. */
-struct send *history_receive(struct history *h, int reader, struct slice body,
-                             struct position at, int64_t wall_ms);
+struct send *history_receive(struct history *h, int reader, struct slice body, struct position at,
+                             int64_t wall_ms);
 /* Records that the consumer has finished the message. */
 void history_consume(struct history *h, int reader, struct send *s);
 /* Returns whether a consumer still misses a message, and with `report` makes that a violation. */

@@ -80,7 +80,7 @@ struct model {
     const struct fault *faults[FAULTS_MAX]; /* that this seed has */
     int fault_count;
     int fault_factor; /* Some seeds have several times as many faults. */
-    int faults_left; /* in this operation */
+    int faults_left;  /* in this operation */
     int commits_seen;
     bool may_swap_late; /* A fault may have held up a change of a group's record in etcd. */
 

@@ -53,8 +53,8 @@ static void send_heartbeat(struct stock_broadcaster *c, struct slice address, st
     struct subscription subscriptions[TOPICS];
     struct buf body = BUF_EMPTY;
     for (int i = 0; i < TOPICS; i++)
-        err_free(
-            subscription_parse(slice_text(c->model->history.topics[i].name), SLICE("*"), arena, &subscriptions[i]));
+        err_free(subscription_parse(slice_text(c->model->history.topics[i].name), SLICE("*"), arena,
+                                    &subscriptions[i]));
     struct heartbeat_consumer consumer = {.group = slice_text(reader.name),
                                           .type = CONSUME_PASSIVELY,
                                           .model = MODEL_BROADCASTING,
@@ -111,8 +111,9 @@ static void on_read(struct link_request *request, err_t e, const struct frame *r
     queue->offset = offset;
     for (struct slice rest = reply->body; rest.n && record_read(rest, &message) == RECORD_WHOLE;
          rest = slice_skip(rest, record_total_size(rest.p))) {
-        struct send *s = history_receive(&m->history, queue->owner->reader, message.body, (struct position){0},
-                                         tasks_wall_ms(rpc_tasks(queue->owner->links.loop)));
+        struct send *s =
+            history_receive(&m->history, queue->owner->reader, message.body, (struct position){0},
+                            tasks_wall_ms(rpc_tasks(queue->owner->links.loop)));
         if (!s) continue;
         model_use(m, "broadcast", s);
         history_consume(&m->history, queue->owner->reader, s);

@@ -78,7 +78,7 @@ struct device {
     struct loop *loop;
     enum mqtt_version version;
     enum device_mood mood;
-    int generation; /* Part of the client id. */
+    int generation;              /* Part of the client id. */
     struct slice user, password; /* p is NULL: none */
     struct device_session session;
     struct device_connection connection;
