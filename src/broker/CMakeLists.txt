@@ -72,6 +72,7 @@ room(broker
     classes/match.c
     classes/members.c
     classes/orphans.c
+    classes/peer_classes.c
     classes/peer_start.c
     classes/report.c
     classes/resolve.c

@@ -57,7 +57,7 @@ struct subscription_class {
     uint64_t token; /* marks its retries; unlike set->id it stays when the class gains a topic */
     int32_t slot;   /* the pop times of its receipt handles, modulo CLASS_SLOTS */
     int64_t slot_since_ms;
-    int64_t created_ms;         /* when it got its subscription on this broker */
+    int64_t created_ms;         /* when it got its subscription, here or where it came from */
     int64_t next_check_ms;      /* monotonic; when other brokers may be asked again */
     int64_t created_generation; /* the group's generation when the class was created */
     int64_t generation;         /* the same when it was created or last returned */
@@ -81,6 +81,17 @@ struct subscription_class {
     bool merged;       /* retired, and all its pop retries go to the group's own name */
 };
 
+/* A gone class that only other brokers have. */
+struct missed_class {
+    struct subscription_set *set;
+    int64_t created_ms, seen_ms;
+};
+
+struct ended_class {
+    uint64_t id;
+    int64_t at_ms;
+};
+
 struct class_group {
     struct classes *table;
     char *name;
@@ -88,6 +99,9 @@ struct class_group {
     size_t count;
     int64_t generation; /* grows each time a class is created or returns */
     int32_t last_slot;
+    struct ended_class ended[CLASS_SLOTS]; /* a ring of the last ones that were retired */
+    size_t ended_count;
+    int64_t next_survey_ms; /* monotonic; when other brokers are asked for their classes */
     struct list clients; /* struct known_client, oldest first */
     size_t client_count;
     uint64_t version; /* the table's version at this group's last change */
@@ -341,7 +355,18 @@ void peer_start_begin(struct subscription_class *class);
 /* Asks again if that has failed and the pause is over. */
 void peer_start_continue(struct subscription_class *class);
 
+/* --- peer_classes.c --- */
+
+/* Asks the other brokers for the classes of a group with an heir, if the pause is over. */
+void peer_classes_continue(struct class_group *group);
+
+/* Keeps a class that has just been retired from being taken over from other brokers again. */
+void peer_classes_note_end(const struct subscription_class *class);
+
 /* --- listing.c --- */
+
+/* Returns whether the cluster lists the class as dropped. */
+bool class_listing_is_dropped(const struct class_group *group, uint64_t id);
 
 /* Has the group's classes published after one has come or gone. Nothing waits for that. */
 void class_listing_publish(const struct class_group *group);
@@ -419,6 +444,9 @@ void orphans_expire(struct classes *table);
 err_t class_enter(struct classes *table, struct slice group, const struct subscription_set *set,
                   uint64_t from_id, enum consume_type type,
                   struct subscription_class **out) MUST_CHECK;
+
+/* Adds the class to an isolated group, or logs that the group has too many. */
+void class_create_gone(struct class_group *group, const struct missed_class *missed);
 
 /* Records that the class has a consumer, until `until_ms` at least. */
 void class_note_consumer(struct subscription_class *class, int64_t until_ms);
@@ -521,6 +549,9 @@ int64_t class_unused_since_ms(const struct subscription_class *class);
 /* --- handover.c --- */
 
 enum batch_result { BATCH_AT_END, BATCH_HAS_MORE, BATCH_STOPPED, BATCH_COLD };
+
+/* Has the tick run again when a cold read can succeed. No batch is in progress. */
+enum batch_result handover_wait_for_disk(struct classes *table);
 
 /* Begins to copy from this offset. No batch is in progress. */
 enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset);

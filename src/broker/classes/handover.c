@@ -368,7 +368,7 @@ static void on_tier_read(struct disk_wait *wait, bool stopping)
     if (!stopping && !wait->fetch.error) classes_tick(table);
 }
 
-static void wait_for_records(struct classes *table)
+enum batch_result handover_wait_for_disk(struct classes *table)
 {
     struct handover *batch = &table->handover;
     batch->busy = !store_needs_tier(table->broker->store);
@@ -382,6 +382,7 @@ static void wait_for_records(struct classes *table)
         batch->tier.go_on = on_tier_read;
         disk_wait(table->broker, &batch->tier);
     }
+    return batch->busy ? BATCH_COLD : BATCH_STOPPED;
 }
 
 void classes_watch_reads(struct broker *b, class_read_watcher *watcher)
@@ -406,8 +407,7 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     store_read(table->broker->store, &request, &result);
     if (store_is_cold(table->broker->store)) {
         read_result_release(&result);
-        wait_for_records(table);
-        return batch->busy ? BATCH_COLD : BATCH_STOPPED;
+        return handover_wait_for_disk(table);
     }
     buf_clear(&batch->topic);
     buf_put_slice(&batch->topic, t->topic);

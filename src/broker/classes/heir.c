@@ -156,6 +156,17 @@ static bool choose_receiver(const struct transfer *t, const struct message *m, s
 
 /* --- rounds --- */
 
+/* A class that has never read the queue is owed what was stored since its creation. */
+static enum batch_result set_start(const struct transfer *t, int32_t id)
+{
+    struct broker *b = class_broker(t->from);
+    int64_t offset =
+        store_offset_by_time(b->store, t->topic, id, t->from->created_ms, BOUNDARY_LOWER);
+    if (store_is_cold(b->store)) return handover_wait_for_disk(t->from->group->table);
+    offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset > 0 ? offset : 0);
+    return offsets_query(b->offsets, t->topic, t->cursor, id) < 0 ? BATCH_STOPPED : BATCH_HAS_MORE;
+}
+
 /* Returns false if the queue has nothing to read. */
 static bool continue_queue(struct subscription_class *class, const struct transfer *t, int32_t id)
 {
@@ -167,8 +178,9 @@ static bool continue_queue(struct subscription_class *class, const struct transf
         offset = 0;
         offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset);
     }
-    if (offset < 0 || offset >= end) return false;
-    enum batch_result result = handover_begin_batch(t, id, offset);
+    if (end <= 0 || offset >= end) return false;
+    if (offset < 0 && classes_is_later_segment(b, t->topic, id)) return false; /* SC9 */
+    enum batch_result result = offset < 0 ? set_start(t, id) : handover_begin_batch(t, id, offset);
     if (result == BATCH_COLD) {
         round->next_queue--;
         return true;

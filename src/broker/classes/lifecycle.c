@@ -150,10 +150,10 @@ static void log_created(const struct subscription_class *class)
 }
 
 /* The times are saved before the class, so its pops skip no later message even after a kill. */
-static void note_creation(struct subscription_class *class)
+static void note_creation(struct subscription_class *class, int64_t created_ms)
 {
     struct broker *b = class_broker(class);
-    class->created_ms = now_ms(class->group);
+    class->created_ms = created_ms;
     int64_t since_ms = class_listing_since(class);
     if (since_ms > class->created_ms) since_ms = class->created_ms;
     for (size_t i = 0; i < class->set->count; i++) {
@@ -161,6 +161,21 @@ static void note_creation(struct subscription_class *class)
         if (!topics_find(b->topics, topic)) continue;
         offsets_note_since(b->offsets, topic, class_stored_as(class), since_ms);
     }
+}
+
+static void note_split(struct subscription_class *class)
+{
+    class->slot_since_ms = now_ms(class->group) + 1;
+    class->group->last_slot = class->slot;
+    class->group->was_split = true;
+}
+
+static void announce(const struct subscription_class *class)
+{
+    log_created(class);
+    class_listing_publish(class->group);
+    class_file_mark(class->group);
+    classes_schedule(class->group->table, SPLIT_TICK_MS);
 }
 
 static struct subscription_class *create(struct class_group *group,
@@ -180,11 +195,9 @@ static struct subscription_class *create(struct class_group *group,
     class->seen_ms = now_ms(group);
     class->pops = type == CONSUME_POP || type == CONSUME_NONE;
     group->isolated = true;
-    note_creation(class);
+    note_creation(class, now_ms(group));
     if (!first) {
-        class->slot_since_ms = now_ms(group) + 1;
-        group->last_slot = slot;
-        group->was_split = true;
+        note_split(class);
         class_set_start_offsets(class, type == CONSUME_PASSIVELY || type == CONSUME_POP);
         class_group_pin_offsets(group);
         if (!adopts) handover_begin_inheritance(class);
@@ -228,7 +241,7 @@ err_t class_enter(struct classes *table, struct slice name, const struct subscri
     if (outgrown && group->count == 1 && class_has_group_name(from)) {
         class = from;
         class_set_subscription(class, set);
-        note_creation(class);
+        note_creation(class, now_ms(group));
     } else {
         err_t e = check_limit(group, outgrown);
         if (e) {
@@ -238,12 +251,34 @@ err_t class_enter(struct classes *table, struct slice name, const struct subscri
         update_succession(group);
         class = create(group, set, type);
     }
-    log_created(class);
-    class_listing_publish(group);
-    class_file_mark(group);
-    classes_schedule(table, SPLIT_TICK_MS);
+    announce(class);
     *out = class;
     return NULL;
+}
+
+/* It takes no offsets from the other classes, which may have passed its messages. */
+void class_create_gone(struct class_group *group, const struct missed_class *missed)
+{
+    err_t e = check_limit(group, 0);
+    if (e) {
+        log_warn("class.refused group=\"%s\" text=\"%s\"", group->name, err_text(e));
+        err_free(e);
+        return;
+    }
+    struct buf name = BUF_EMPTY;
+    uint64_t token = choose_token(group, missed->set->id, &name);
+    orphans_adopt(group->table, buf_slice(&name));
+    struct subscription_class *class =
+        class_add(group, missed->set, buf_slice(&name), find_free_slot(group));
+    buf_done(&name);
+    class->token = token;
+    class->created_generation = class->generation = ++group->generation;
+    class->seen_ms = missed->seen_ms;
+    class->gone = class->departed = true;
+    int64_t listed_ms = class_listing_since(class);
+    note_creation(class, listed_ms < missed->created_ms ? listed_ms : missed->created_ms);
+    note_split(class);
+    announce(class);
 }
 
 /* --- the end of a class --- */
@@ -281,6 +316,7 @@ void class_retire(struct subscription_class *class, const char *reason)
     class->gone = true;
     class->retired = true;
     class->retired_ms = now_ms(class->group);
+    peer_classes_note_end(class);
     arrivals_restart(class);
     class_listing_publish(class->group);
     class_file_mark(class->group);
@@ -449,6 +485,7 @@ static bool tend_group(struct class_group *group)
     if (group->isolated) classes_apply_mode(b, slice_text(group->name));
     for (size_t i = 0; i < group->count; i++)
         peer_start_continue(group->classes[i]);
+    peer_classes_continue(group);
     if (!is_split(group)) return false;
     update_succession(group);
     expire(group);

@@ -57,22 +57,38 @@ void class_listing_publish(const struct class_group *group)
     definitions_publish(group->table->broker, &group_definitions, name);
 }
 
+static const struct listed_class *find_listed(const struct class_group *group, uint64_t id,
+                                              struct arena *arena)
+{
+    const struct broker *b = group->table->broker;
+    struct slice text = definitions_get(b, &group_definitions, slice_text(group->name));
+    struct group_spec spec;
+    char digits[SUBSCRIPTION_ID_TEXT];
+    err_t e = spec_decode(&group_spec_bean, text, arena, &spec);
+    if (!e) return group_spec_class(&spec, subscription_id_format(id, digits));
+    err_drop(e, "applying the spec has reported it");
+    return NULL;
+}
+
 int64_t class_listing_since(const struct subscription_class *class)
 {
     const struct broker *b = class_broker(class);
-    struct slice text = definitions_get(b, &group_definitions, slice_text(class->group->name));
     struct arena arena = SPEC_ARENA;
-    struct group_spec spec;
-    char id[SUBSCRIPTION_ID_TEXT];
-    err_t e = spec_decode(&group_spec_bean, text, &arena, &spec);
-    const struct listed_class *listed =
-        e ? NULL : group_spec_class(&spec, subscription_id_format(class->set->id, id));
+    const struct listed_class *listed = find_listed(class->group, class->set->id, &arena);
     bool is_elsewhere =
         listed && listed->broker.n && !slice_eq(listed->broker, slice_text(b->cfg->broker.name));
     int64_t since_ms = is_elsewhere ? listed->since_ms : INT64_MAX;
-    err_drop(e, "applying the spec has reported it");
     arena_done(&arena);
     return since_ms;
+}
+
+bool class_listing_is_dropped(const struct class_group *group, uint64_t id)
+{
+    struct arena arena = SPEC_ARENA;
+    const struct listed_class *listed = find_listed(group, id, &arena);
+    bool is_dropped = listed && !listed->broker.n;
+    arena_done(&arena);
+    return is_dropped;
 }
 
 int64_t class_listing_count_absent(const struct broker *b, struct slice name)

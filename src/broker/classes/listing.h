@@ -1,7 +1,7 @@
 /* listing.h: the classes of a group in the cluster's definition of that group.
  *
  * The list tells a broker group since when a class exists, also while the others are down, and
- * which classes were dropped. Only a consumer creates a class. The group's name is that in
+ * which classes were dropped. The list itself creates no class. The group's name is that in
  * `spec->config`, and arenas are SPEC_ARENAs. Thread: broker loop.
  */
 #ifndef SKYLARK_BROKER_CLASSES_LISTING_H

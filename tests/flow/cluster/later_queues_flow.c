@@ -3,6 +3,7 @@
 #include "flow/consuming/group_kit.h"
 
 #include "base/memory_budget.h"
+#include "codec/body/body_classes.h"
 #include "codec/body/body_heartbeat.h"
 #include "codec/body/body_route.h"
 #include "codec/stored/record.h"
@@ -513,6 +514,112 @@ TEST(later_queues, a_class_is_moved_back_when_the_old_broker_answers_after_a_res
     sim_process_freeze(t->world->brokers[A].process, false);
     sim_run_for(t->world->sim, 15000);
     EXPECT_EQ(pull(t->members[1].links[B], 0, SENT), 0);
+    team_stop(t);
+}
+
+/* --- a canary with the tag b that has stopped before broker B came --- */
+
+static void run_with_stable_class(struct team *t, int seconds)
+{
+    for (; seconds > 0; seconds -= 10) {
+        team_leave(t, 0);
+        join(t, 0, "a", MODEL_CLUSTERING);
+        sim_run_for(t->world->sim, 10000);
+    }
+}
+
+static void run_canary_without_b(struct team *t)
+{
+    team_admin(t, "group update G --consistency isolate --heir oldest", ADMIN_FINE, "");
+    world_stop_broker(t->world, B);
+    join(t, 0, "a", MODEL_CLUSTERING);
+    join(t, 1, "b", MODEL_CLUSTERING);
+    team_leave(t, 1);
+    run_with_stable_class(t, 20);
+    world_start_broker(t->world, B);
+    world_topic_at(t->world, B, "L", 1, "");
+    send_backlog(t, B, 0);
+}
+
+static int64_t count_inherited(struct team *t)
+{
+    struct max_offset_header h = {.topic = SLICE("%RETRY%G")};
+    return field_of(
+        caller_call(link_to(t, B), REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE("")),
+        "offset");
+}
+
+static struct class_list list_classes(struct team *t, int broker)
+{
+    struct get_classes_header h = {.consumer_group = SLICE("G")};
+    struct arena *arena = &t->world->arena;
+    struct class_list list;
+    struct answer *reply = caller_call(link_to(t, broker), REQUEST_GET_SUBSCRIPTION_CLASSES,
+                                       &get_classes_kind, &h, SLICE(""));
+    EXPECT_OK(bean_decode(&class_list_bean, arena_copy(arena, reply->frame.body), arena, "classes",
+                          &list));
+    answer_free(reply);
+    return list;
+}
+
+TEST(missed_canary, the_heir_gets_what_was_sent_since_it_began_on_a_new_or_returning_broker)
+{
+    for (int had_topic = 0; had_topic < 2; had_topic++) {
+        struct team *t = start();
+        if (had_topic) world_topic_at(t->world, B, "L", 1, "");
+        if (had_topic) send_backlog(t, B, 0);
+        run_canary_without_b(t);
+        run_with_stable_class(t, 20);
+        EXPECT_EQ(count_inherited(t), SENT);
+        team_stop(t);
+    }
+}
+
+TEST(missed_canary, the_heir_gets_what_it_has_passed_when_the_old_broker_is_back)
+{
+    struct team *t = start();
+    run_canary_without_b(t);
+    world_stop_broker(t->world, A);
+    run_with_stable_class(t, 20);
+    commit(t->members[0].links[B], "G", SENT);
+    restart(t, B);
+    world_start_broker(t->world, A);
+    run_with_stable_class(t, 30);
+    EXPECT_EQ(count_inherited(t), SENT);
+    team_stop(t);
+}
+
+TEST(missed_canary, a_dropped_class_does_not_return_from_a_broker_that_still_has_it)
+{
+    struct team *t = start();
+    run_canary_without_b(t);
+    run_with_stable_class(t, 20);
+    struct class_list list = list_classes(t, B);
+    EXPECT_EQ(list.classes.count, 2);
+    struct drop_class_header h = {.consumer_group = SLICE("G"),
+                                  .class_id = list.classes.items[1].id};
+    answer_free(caller_call(link_to(t, B), REQUEST_DROP_SUBSCRIPTION_CLASS, &drop_class_kind, &h,
+                            SLICE("")));
+    run_with_stable_class(t, 120);
+    EXPECT_EQ(list_classes(t, B).classes.count, 1);
+    EXPECT_EQ(count_inherited(t), SENT);
+    team_stop(t);
+}
+
+TEST(missed_canary, the_class_expires_only_when_no_broker_has_messages_for_it)
+{
+    struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+    world_topic_at(t->world, A, "L", 1, "");
+    run_canary_without_b(t);
+    for (int i = 0; i < 8; i++) {
+        send_one(link_to(t, A), "L", 0, SLICE("m"));
+        run_with_stable_class(t, 20);
+    }
+    send_one(link_to(t, B), "L", 0, SLICE("m"));
+    run_with_stable_class(t, 120);
+    EXPECT_EQ(count_inherited(t), SENT + 1);
+    for (int broker = A; broker <= B; broker++)
+        EXPECT_EQ(list_classes(t, broker).classes.count, 1);
     team_stop(t);
 }
 

@@ -1,0 +1,151 @@
+/* No consumer brings a gone class to a broker that was added or was down, yet the heir is owed its
+ * messages there too. So the brokers ask each other for the classes of a group with an heir, create
+ * the gone ones, and keep each for as long as another broker needs it (invariant SC14). */
+#include "broker/classes/classes_state.h"
+
+#include "broker/cluster_client.h"
+#include "broker/topic_peers.h"
+#include "codec/remoting/requests.h"
+
+#include <stdlib.h>
+
+enum { PAUSE_MS = 10000 };
+
+struct survey {
+    struct classes *table;
+    char *group;
+    int64_t began_ms;
+    size_t pending;
+    struct missed_class missed[CLASS_SLOTS];
+    size_t missed_count;
+};
+
+static struct class_group *find_group(const struct survey *survey)
+{
+    if (survey->table->broker->stopping) return NULL;
+    return class_group_isolated(survey->table, slice_text(survey->group));
+}
+
+/* --- classes that must not come back --- */
+
+void peer_classes_note_end(const struct subscription_class *class)
+{
+    struct class_group *group = class->group;
+    group->ended[group->ended_count++ % CLASS_SLOTS] =
+        (struct ended_class){class->set->id, class->retired_ms};
+}
+
+static bool has_ended(const struct class_group *group, const struct missed_class *missed)
+{
+    for (size_t i = 0; i < CLASS_SLOTS; i++) {
+        const struct ended_class *ended = &group->ended[i];
+        if (ended->id == missed->set->id && ended->at_ms >= missed->created_ms) return true;
+    }
+    return class_listing_is_dropped(group, missed->set->id);
+}
+
+/* --- answers --- */
+
+/* Times count from before the request, so brokers cannot keep a class for each other for ever. */
+static int64_t time_before(const struct survey *survey, int64_t age_ms)
+{
+    if (age_ms < 0) return survey->began_ms;
+    return age_ms < survey->began_ms ? survey->began_ms - age_ms : 1;
+}
+
+static void postpone_expiry(const struct survey *survey, struct subscription_class *class,
+                            const struct class_report *report)
+{
+    int64_t reserved_ms = class_broker(class)->cfg->broker.class_reserved_ms;
+    int64_t needed_ms = time_before(
+        survey, report->expires_in_ms < 0 ? report->empty_ms : reserved_ms - report->expires_in_ms);
+    if (needed_ms > class->needed_ms) class->needed_ms = needed_ms;
+}
+
+static err_t note_missed(struct survey *survey, const struct class_report *report)
+{
+    struct missed_class missed = {.created_ms = time_before(survey, report->age_ms),
+                                  .seen_ms = time_before(survey, report->empty_ms)};
+    for (size_t i = 0; i < survey->missed_count; i++) {
+        struct missed_class *known = &survey->missed[i];
+        if (known->set->id != subscription_id_parse(report->id)) continue;
+        if (missed.created_ms < known->created_ms) known->created_ms = missed.created_ms;
+        return NULL;
+    }
+    if (survey->missed_count == CLASS_SLOTS) return NULL;
+    err_t e = subscription_set_new(report->filters.items, report->filters.count, &missed.set);
+    if (!e) survey->missed[survey->missed_count++] = missed;
+    return e;
+}
+
+static bool is_wanted(const struct class_group *group, const struct missed_class *missed)
+{
+    if (class_by_id(group, missed->set->id) || has_ended(group, missed)) return false;
+    for (size_t i = 0; i < missed->set->count; i++) {
+        if (class_queue_count(group->table->broker, missed->set->filters[i].topic)) return true;
+    }
+    return false;
+}
+
+static void finish_step(void *ctx, bool has_succeeded)
+{
+    struct survey *survey = ctx;
+    (void)has_succeeded; /* The next survey asks again in any case. */
+    if (--survey->pending) return;
+    struct class_group *group = find_group(survey);
+    for (size_t i = 0; i < survey->missed_count; i++) {
+        const struct missed_class *missed = &survey->missed[i];
+        if (group && is_wanted(group, missed)) class_create_gone(group, missed);
+        free(missed->set);
+    }
+    free(survey->group);
+    free(survey);
+}
+
+static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct survey *survey = ctx;
+    const struct class_group *group = find_group(survey);
+    struct arena arena = ARENA_EMPTY;
+    struct class_list list = {0};
+    if (!e && reply->frame->code == RESPONSE_SUCCESS)
+        e = bean_decode(&class_list_bean, reply->frame->body, &arena, "classes", &list);
+    for (size_t i = 0; !e && group && i < list.classes.count; i++) {
+        const struct class_report *report = &list.classes.items[i];
+        struct subscription_class *class = class_by_id(group, subscription_id_parse(report->id));
+        if (class) postpone_expiry(survey, class, report);
+        if (!class && report->gone) e = note_missed(survey, report);
+    }
+    arena_done(&arena);
+    finish_step(survey, !e);
+    err_drop(e, "the next survey asks the broker again");
+}
+
+/* --- asking --- */
+
+static void ask_peer(void *ctx, struct slice broker_name)
+{
+    struct survey *survey = ctx;
+    struct get_classes_header header = {.consumer_group = slice_text(survey->group)};
+    survey->pending++;
+    broker_ask_sibling(survey->table->broker, broker_name,
+                       &(struct rpc_request){.code = REQUEST_GET_SUBSCRIPTION_CLASSES,
+                                             .kind = &get_classes_kind,
+                                             .header = &header,
+                                             .done = on_classes,
+                                             .ctx = survey});
+}
+
+void peer_classes_continue(struct class_group *group)
+{
+    struct broker *b = group->table->broker;
+    int64_t now_ms = tasks_mono_ms(b->tasks);
+    if (!group->isolated || now_ms < group->next_survey_ms || !heir_is_enabled(group)) return;
+    group->next_survey_ms = now_ms + PAUSE_MS;
+    struct survey *survey = must_alloc(sizeof *survey);
+    *survey = (struct survey){.table = group->table,
+                              .group = must_strdup(group->name),
+                              .began_ms = tasks_wall_ms(b->tasks),
+                              .pending = 1};
+    topic_peers_visit_all(b, (struct topic_peers_visitor){ask_peer, finish_step, survey});
+}
