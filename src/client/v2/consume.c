@@ -152,11 +152,14 @@ static void send_poll(struct poll *p, bool fifo)
 static void on_session(struct session_wait *w, struct sky_error *e, bool fifo)
 {
     struct poll *p = LIST_OWNER(w, struct poll, session);
-    if (!e && p->query.ordered && !fifo)
+    if (!e && p->query.ordered && !fifo) {
+        /* The group may change, and a proxy that reaches no broker answers with defaults. */
+        session_refresh(p->member, slice_text(p->address));
         e = error_new(SKY_REFUSED, 0,
                       "ordered consumption over gRPC needs a FIFO group: set consumeMessageOrderly "
                       "for group %s",
                       p->member->group);
+    }
     if (e) poll_end(p, e);
     else send_poll(p, fifo);
 }

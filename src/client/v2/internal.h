@@ -79,6 +79,8 @@ struct session_wait {
 };
 /* w->done runs within this call, or within the client's request timeout. */
 void session_need(struct member *m, struct slice address, struct session_wait *w);
+/* Has the next heartbeat ask the proxy for the group's settings again. */
+void session_refresh(struct member *m, struct slice address);
 
 /* --- consume.c, inbox.c --- */
 

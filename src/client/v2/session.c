@@ -248,6 +248,12 @@ void session_need(struct member *m, struct slice address, struct session_wait *w
     else list_add(&s->waiting, &w->node);
 }
 
+void session_refresh(struct member *m, struct slice address)
+{
+    struct session *s = map_get(&party_of(m)->sessions, address);
+    if (s) buf_clear(&s->told);
+}
+
 /* Nobody waits for it. */
 static void session_end(void *session)
 {
