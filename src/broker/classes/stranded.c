@@ -47,7 +47,13 @@ static bool has_consumer(const struct transfer *t)
     struct member_group *members = members_consumers(&b->members, t->group);
     if (is_pulled(b, t->cursor, t->topic) || is_popped(b, t->cursor, t->topic)) return true;
     if (!members || !members_interest(members, t->topic)) return false;
-    return !t->to || t->to->members;
+    if (!t->to) return true;
+    LIST_EACH(&members->members, node) {
+        const struct member *member = MEMBER_OF(node);
+        if (member->class_id == t->to->set->id && members_own_interest(members, member, t->topic))
+            return true;
+    }
+    return false;
 }
 
 /* --- which messages --- */
