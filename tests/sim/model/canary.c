@@ -67,6 +67,7 @@ bool __wrap_heir_continue(struct subscription_class *class)
 
 const struct workload canary_workload = {
     .name = "canary",
+    .percent = 30,
     .state_bytes = sizeof(struct canary),
     .configure = configure,
     .start = start,
