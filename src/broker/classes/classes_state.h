@@ -102,7 +102,7 @@ struct class_group {
     struct ended_class ended[CLASS_SLOTS]; /* a ring of the last ones that were retired */
     size_t ended_count;
     int64_t next_survey_ms; /* monotonic; when other brokers are asked for their classes */
-    struct list clients; /* struct known_client, oldest first */
+    struct list clients;    /* struct known_client, oldest first */
     size_t client_count;
     uint64_t version; /* the table's version at this group's last change */
     size_t unplaced;  /* members without subscription, which get a class when they use offsets */
