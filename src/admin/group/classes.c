@@ -344,6 +344,49 @@ static void check_drop(struct job *j)
     loss_check(j, ask_drop);
 }
 
+/* The replies of one broker are adjacent, and have the same tag. */
+static void on_topics_without_class(struct job *j)
+{
+    const struct merged_class *c = j->state;
+    const void *announced = NULL;
+    struct loss loss = {
+        "unconsumed", .messages = -1,
+        .text = SLICE("may give up an unknown number of messages, because this broker does not "
+                      "know the class; to keep them, first run a consumer of the class (with an "
+                      "heir, any consumer of the group) until --dry-run no longer says this")};
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        if (r->code == ERR_TOPIC_NOT_FOUND || r->tag == announced) continue;
+        announced = r->tag;
+        add_drop_loss(j, r, &c->report, loss);
+    }
+    rollout_find_writers(j, check_drop);
+}
+
+static bool lacks_class(const struct reply *r, const struct merged_class *c)
+{
+    for (size_t i = 0; i < c->brokers.count; i++)
+        if (slice_eq(c->brokers.items[i].address, r->broker.address)) return false;
+    return !r->code || r->code == ERR_GROUP_NOT_FOUND;
+}
+
+/* A broker that has not learned the class can hold its messages if it has one of its topics. */
+static void ask_topics_without_class(struct job *j, const struct merged_class *c)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        if (!lacks_class(r, c)) continue;
+        for (size_t k = 0; k < c->report.filters.count; k++) {
+            struct get_topic_config_header *h = job_take(j, sizeof *h);
+            *h = (struct get_topic_config_header){.topic = c->report.filters.items[k].topic};
+            struct request request = {REQUEST_GET_TOPIC_CONFIG, &get_topic_config_kind, h,
+                                      .timeout_ms = job_probe_timeout_ms(j)};
+            job_ask(j, &r->broker, &request, r);
+        }
+    }
+    job_wait(j, on_topics_without_class);
+}
+
 /* Each broker refuses by itself to drop a class with members. Checking first keeps a class whose
  * members are connected to some brokers only from being dropped on the others. */
 static void on_reports_to_drop(struct job *j)
@@ -366,7 +409,7 @@ static void on_reports_to_drop(struct job *j)
     }
     j->state = (void *)c;
     add_drop_losses(j, &c->report);
-    rollout_find_writers(j, check_drop);
+    ask_topics_without_class(j, c);
 }
 
 static void ask_reports_to_drop(struct job *j)

@@ -420,8 +420,7 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     batch->next_offset = result.next_offset;
     batch->failed = result.next_offset <= offset;
     batch->storing = 1;
-    struct group_queue queue = {batch->is_move ? t->cursor : class_stored_as(t->from), t->topic,
-                                queue_id};
+    struct group_queue queue = {t->from ? class_stored_as(t->from) : t->cursor, t->topic, queue_id};
     if (table->read_watcher && (batch->is_move || result.status != READ_FOUND))
         table->read_watcher(table->broker, &queue, offset, &result);
     size_t copies = copy_records(t, &result);

@@ -168,7 +168,7 @@ static enum batch_result set_start(const struct transfer *t, int32_t id)
 }
 
 /* Returns false if the queue has nothing to read. */
-static bool continue_queue(struct subscription_class *class, const struct transfer *t, int32_t id)
+static bool continue_cursor(struct subscription_class *class, const struct transfer *t, int32_t id)
 {
     struct broker *b = class_broker(class);
     struct heir_round *round = &class->round;
@@ -179,7 +179,6 @@ static bool continue_queue(struct subscription_class *class, const struct transf
         offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset);
     }
     if (end <= 0 || offset >= end) return false;
-    if (offset < 0 && classes_is_later_segment(b, t->topic, id)) return false; /* SC9 */
     enum batch_result result = offset < 0 ? set_start(t, id) : handover_begin_batch(t, id, offset);
     if (result == BATCH_COLD) {
         round->next_queue--;
@@ -188,6 +187,22 @@ static bool continue_queue(struct subscription_class *class, const struct transf
     round->has_more |= result == BATCH_HAS_MORE;
     round->is_last &= result == BATCH_AT_END && !class->group->table->handover.busy;
     return true;
+}
+
+/* An offset in a later segment would make a returning class skip the earlier ones (invariant SC9),
+ * so until it has one, a separate cursor records what was copied. */
+static bool continue_queue(struct subscription_class *class, struct transfer t, int32_t id)
+{
+    struct broker *b = class_broker(class);
+    struct buf cursor = BUF_EMPTY;
+    if (offsets_query(b->offsets, t.topic, t.cursor, id) < 0 &&
+        classes_is_later_segment(b, t.topic, id)) {
+        handover_put_cursor_name(class, 0, &cursor);
+        t.cursor = buf_slice(&cursor);
+    }
+    bool has_begun = continue_cursor(class, &t, id);
+    buf_done(&cursor);
+    return has_begun;
 }
 
 /* `*passed` counts the queues of the round. Returns whether a batch has begun. */
@@ -203,7 +218,7 @@ static bool continue_topic(struct subscription_class *class, struct slice topic,
     for (int32_t id = 0; id < queues; id++) {
         if (++*passed < class->round.next_queue) continue;
         class->round.next_queue = *passed + 1;
-        if (continue_queue(class, &t, id)) return true;
+        if (continue_queue(class, t, id)) return true;
     }
     return false;
 }

@@ -3,6 +3,7 @@
 #include "broker/classes/classes.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
+#include "meta/names.h"
 #include "store/topic_retention.h"
 
 static void keep_for(struct broker *b, struct slice topic, struct slice stored_as)
@@ -18,8 +19,10 @@ static void keep_for(struct broker *b, struct slice topic, struct slice stored_a
 static void keep_for_group(void *ctx, const struct group_offsets *offsets)
 {
     struct broker *b = ctx;
-    if (!progress_is_reader(b, offsets, READERS_COMMITTING) && !classes_is_handover(offsets->group))
-        return;
+    /* An heir's cursor in a static topic stays behind for good once its class has returned. */
+    bool copies_retries =
+        classes_is_handover(offsets->group) && topic_name_is_retry(offsets->topic);
+    if (!progress_is_reader(b, offsets, READERS_COMMITTING) && !copies_retries) return;
     keep_for(b, offsets->topic, offsets->group);
     struct buf name = BUF_EMPTY;
     /* A message that waits for its retry is not consumed. */

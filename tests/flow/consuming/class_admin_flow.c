@@ -320,6 +320,42 @@ TEST(class_admin, the_pop_retry_topic_of_a_class_is_in_no_topic_list_of_the_name
     team_stop(t);
 }
 
+static void drop_class_that_b_has_missed(bool follows_advice)
+{
+    const char *warning = "on broker-b may give up an unknown number of messages, because this";
+    struct team *t = team_start(2, 1, NULL);
+    struct consumer stable = {.topic = "L", .tags = "a", .model = MODEL_CLUSTERING};
+    char id[ID_BYTES];
+    world_topic_at(t->world, A, "L", 1, "");
+    team_admin(t, "group update G --consistency isolate --heir oldest", ADMIN_FINE, "");
+    world_stop_broker(t->world, B);
+    team_join(t, 0, stable);
+    team_join(t, 1, (struct consumer){.topic = "L", .tags = "b", .model = MODEL_CLUSTERING});
+    team_leave(t, 0);
+    team_leave(t, 1);
+    world_start_broker(t->world, B);
+    sim_run_for(t->world->sim, GONE_MS);
+    find_class(t, " L b TAG\n", id);
+    team_admin(t, with_id("group drop-class G ", id, " --dry-run"), ADMIN_FINE, "on broker-a");
+    EXPECT(!strstr(t->output, "on broker-b"));
+
+    world_topic_at(t->world, B, "L", 1, "");
+    team_admin(t, with_id("group drop-class G ", id, " --dry-run"), ADMIN_FINE, warning);
+
+    if (follows_advice) team_join(t, 0, stable);
+    sim_run_for(t->world->sim, 20000);
+    team_admin(t, with_id("group drop-class G ", id, " --yes"), ADMIN_FINE,
+               follows_advice ? "on broker-b passes" : warning);
+    EXPECT_EQ(!strstr(t->output, warning), follows_advice);
+    team_stop(t);
+}
+
+TEST(class_admin, a_drop_names_a_broker_that_has_the_topic_and_does_not_know_the_class)
+{
+    drop_class_that_b_has_missed(false);
+    drop_class_that_b_has_missed(true);
+}
+
 /* --- static topics --- */
 
 enum { FAST, SLOW, LATE, SECOND_SEGMENT = 10000 };
@@ -418,6 +454,34 @@ TEST(class_static, a_group_that_leaves_isolate_continues_in_the_segment_of_the_s
     sim_run_for(t->world->sim, 2000);
     team_admin(t, "group classes G --json", ADMIN_FINE, "\"classes\":[]");
     expect_offset(t, LATE, "1");
+    team_stop(t);
+}
+
+static void expect_copies_on_b(struct team *t, const char *count)
+{
+    struct max_offset_header h = {.topic = SLICE("%RETRY%G")};
+    sim_run_for(t->world->sim, 30000);
+    struct answer *a = caller_call(t->world->brokers[B].caller, REQUEST_GET_MAX_OFFSET,
+                                   &max_offset_kind, &h, SLICE(""));
+    EXPECT_TEXT(frame_get(&a->frame, SLICE("offset")), count);
+    answer_free(a);
+}
+
+TEST(class_static, the_heir_gets_a_later_segment_and_the_class_returns_to_the_earlier_one)
+{
+    struct team *t = start_static();
+    /* Broker a has no heir, so the backlog stays there. */
+    team_admin(t, "group update G --heir oldest -b 10.0.0.3:10911", ADMIN_FINE, "");
+    team_leave(t, SLOW);
+    expect_copies_on_b(t, "1");
+    world_stop_broker(t->world, B);
+    world_start_broker(t->world, B);
+    team_connect(t, FAST, B);
+    send_static(t, B, "TAGS\1x\2", "fourth x");
+    expect_copies_on_b(t, "2");
+    join_static(t, SLOW, "x");
+    expect_offset(t, SLOW, "1");
+    expect_pull(t, SLOW, 1, "second x");
     team_stop(t);
 }
 
