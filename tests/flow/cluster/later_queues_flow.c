@@ -623,6 +623,18 @@ TEST(missed_canary, the_class_expires_only_when_no_broker_has_messages_for_it)
     team_stop(t);
 }
 
+TEST(missed_canary, the_class_waits_for_a_broker_that_no_consumer_has_reached)
+{
+    struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+    world_topic_at(t->world, A, "L", 1, "");
+    run_canary_without_b(t);
+    team_leave(t, 0);
+    sim_run_for(t->world->sim, 200000);
+    run_with_stable_class(t, 30);
+    EXPECT_EQ(count_inherited(t), SENT);
+    team_stop(t);
+}
+
 static void expect_no_offset(struct team *t, int32_t java_version, int32_t code)
 {
     struct caller *link = link_to(t, A);
