@@ -320,6 +320,8 @@ struct fake_bucket *fake_bucket_new(uint64_t seed)
 
 static void free_abandoned(struct handle *handle)
 {
+    /* Its cancellations are a killed process's mail, through which the leak check finds it. */
+    if (handle->is_closed) return;
     LIST_EACH(&handle->requests, node) {
         struct request *request = LIST_OWNER(node, struct request, node);
         err_free(request->error);
