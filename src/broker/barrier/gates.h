@@ -22,7 +22,7 @@ void gates_close(struct broker *b, struct slice topic, struct slice reader);
 /* Frees all gates. No question to another broker may be in flight. */
 void gates_done(struct broker *b);
 
-/* Asserts that no read has passed a closed gate, and that each gate goes on by itself. */
+/* Asserts that no read has passed a closed gate, and that each gate has a timer or a request. */
 void gates_check_invariants(struct broker *b);
 
 #endif
