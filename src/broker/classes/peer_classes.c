@@ -62,12 +62,16 @@ static void postpone_expiry(const struct survey *survey, struct subscription_cla
     if (needed_ms > class->needed_ms) class->needed_ms = needed_ms;
 }
 
-/* A broker learns classes only after a consumer of the group has reached it. */
-static void keep_until_consumed(const struct survey *survey, const struct class_group *group)
+static bool has_living_class(const struct class_group *group)
 {
     for (size_t i = 0; i < group->count; i++) {
-        if (!group->classes[i]->gone) return;
+        if (!group->classes[i]->gone) return true;
     }
+    return false;
+}
+
+static void keep_all(const struct survey *survey, const struct class_group *group)
+{
     for (size_t i = 0; i < group->count; i++) {
         struct subscription_class *class = group->classes[i];
         if (class->needed_ms < survey->began_ms) class->needed_ms = survey->began_ms;
@@ -128,7 +132,9 @@ static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
         if (class) postpone_expiry(survey, class, report);
         if (!class && report->gone) e = note_missed(survey, report);
     }
-    if (group && list.classes.count < class_group_size(group)) keep_until_consumed(survey, group);
+    /* A broker learns classes only from its peers, and after a consumer has reached it. */
+    if (group && list.classes.count < class_group_size(group) && (e || !has_living_class(group)))
+        keep_all(survey, group);
     arena_done(&arena);
     finish_step(survey, !e);
     err_drop(e, "the next survey asks the broker again");

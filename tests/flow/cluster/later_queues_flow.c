@@ -13,7 +13,15 @@
 
 enum { A, B, SENT = 5, MEMORY_BYTES = 200 << 20, FILLER_BYTES = 3 << 20, UNKNOWN_REQUEST = 89999 };
 
-static bool has_old_peers, peers_refuse;
+static bool has_old_peers, peers_refuse, class_replies_are_lost;
+
+static void deliver_error(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct rpc_request *request = ctx;
+    (void)reply;
+    request->done(request->ctx, e ? e : err_new(ERR_CLOSED, NULL), NULL);
+    free(request);
+}
 
 static void deliver_refusal(void *ctx, err_t e, const struct rpc_reply *reply)
 {
@@ -40,6 +48,10 @@ void __wrap_rpc_peer_request(struct rpc_peer *peer, const struct rpc_request *re
     if (peers_refuse && sent.kind == &topic_consume_by_who_kind) {
         sent.ctx = memcpy(must_alloc(sizeof *request), request, sizeof *request);
         sent.done = deliver_refusal;
+    }
+    if (class_replies_are_lost && sent.kind == &get_classes_kind) {
+        sent.ctx = memcpy(must_alloc(sizeof *request), request, sizeof *request);
+        sent.done = deliver_error;
     }
     __real_rpc_peer_request(peer, &sent);
 }
@@ -630,6 +642,19 @@ TEST(missed_canary, the_class_waits_for_a_broker_that_no_consumer_has_reached)
     run_canary_without_b(t);
     team_leave(t, 0);
     sim_run_for(t->world->sim, 200000);
+    run_with_stable_class(t, 30);
+    EXPECT_EQ(count_inherited(t), SENT);
+    team_stop(t);
+}
+
+TEST(missed_canary, the_class_waits_while_the_brokers_cannot_reach_each_other)
+{
+    struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+    world_topic_at(t->world, A, "L", 1, "");
+    run_canary_without_b(t);
+    class_replies_are_lost = true;
+    run_with_stable_class(t, 200);
+    class_replies_are_lost = false;
     run_with_stable_class(t, 30);
     EXPECT_EQ(count_inherited(t), SENT);
     team_stop(t);
