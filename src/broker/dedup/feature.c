@@ -1,6 +1,8 @@
 /* A leader's index: where it comes from, and how it follows the topics. */
 #include "broker/dedup/state.h"
 
+#include "store/hold.h"
+
 #include <stdlib.h>
 
 struct dedup_topic *dedup_find_topic(const struct broker *b, struct slice name)
@@ -69,11 +71,21 @@ static void stop_dedup(struct broker *b)
     dedup_hasher_done(&dedup->hasher);
 }
 
+/* A first copy is compared only on the local disk, and a start reads only that. */
+static void hold_first_copies(struct broker *b)
+{
+    const struct dedup_index *index = feature_dedup(b)->index;
+    if (!index) return;
+    store_hold_recent(b->store, "a message within its topic's dedup.window",
+                      dedup_index_oldest_offset(index));
+}
+
 const struct feature dedup_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct dedup),
     .open = open_dedup,
     .stop = stop_dedup,
+    .hold_waiting = hold_first_copies,
     .conn_closed = dedup_forget_connection,
     .topic_deleted = forget_topic,
 };

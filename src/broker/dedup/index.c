@@ -91,7 +91,8 @@ static void sweep(void *ctx)
             return;
         }
         struct dedup_topic *topic = entry->value;
-        work += dedup_table_expire(&topic->table, window_start_s(index, topic));
+        work += dedup_table_expire(&topic->table, window_start_s(index, topic),
+                                   store_log_min(index->store));
         recount(index, topic);
         if (!topic->table.next_expired) index->sweep_at = next;
     }
@@ -103,6 +104,18 @@ int64_t dedup_topic_effective_s(const struct dedup_topic *topic, int64_t now_ms)
     int64_t seconds = now_ms / 1000 - topic->table.forgotten_s - 1;
     if (seconds < 0) return 0;
     return seconds < topic->window_s ? seconds : topic->window_s;
+}
+
+int64_t dedup_index_oldest_offset(const struct dedup_index *index)
+{
+    const struct map_entry *entry;
+    int64_t oldest = dedup_index_is_loaded(index) ? INT64_MAX : store_log_min(index->store);
+    for (size_t at = 0; (entry = map_next(&index->topics, &at));) {
+        const struct dedup_topic *topic = entry->value;
+        int64_t log_offset = dedup_table_oldest_offset(&topic->table);
+        if (log_offset < oldest) oldest = log_offset;
+    }
+    return oldest;
 }
 
 /* --- reading the log --- */

@@ -44,6 +44,8 @@ const struct map *dedup_index_topics(const struct dedup_index *index);
 /* Adds an entry. Over the memory limit, the largest topic loses its oldest ones. */
 void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic, uint64_t hash,
                      int64_t log_offset, uint32_t time_s);
+/* Returns the offset from which the index needs the log, or INT64_MAX. */
+int64_t dedup_index_oldest_offset(const struct dedup_index *index);
 /* Returns for how many seconds back the topic's table is complete, at most its window. */
 int64_t dedup_topic_effective_s(const struct dedup_topic *topic, int64_t now_ms);
 

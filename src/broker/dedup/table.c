@@ -119,13 +119,13 @@ void dedup_table_done(struct dedup_table *table)
     *table = (struct dedup_table){.forgotten_s = table->forgotten_s};
 }
 
-static int compare_times(const void *a, const void *b)
+static int compare_offsets(const void *a, const void *b)
 {
     const struct dedup_entry *x = a, *y = b;
-    return (x->time_s > y->time_s) - (x->time_s < y->time_s);
+    return (x->log_offset > y->log_offset) - (x->log_offset < y->log_offset);
 }
 
-/* Entries with one id all get its newest content and offset, because the sort may swap them. */
+/* Entries with one id all get its newest content, because the sort may swap those of one record. */
 __attribute__((noinline)) static void repartition(struct dedup_table *table, uint32_t part_count)
 {
     struct dedup_entry *all = must_alloc((table->count + 1) * sizeof *all);
@@ -135,11 +135,14 @@ __attribute__((noinline)) static void repartition(struct dedup_table *table, uin
         for (uint32_t k = part->first; k < part->end; k++) {
             const struct dedup_entry *last = find_last(table, part->entries[k].hash);
             assert(last);
-            all[count] = *last;
-            all[count++].time_s = part->entries[k].time_s;
+            struct dedup_entry *copy = &all[count++];
+            *copy = part->entries[k];
+            copy->hash = last->hash;
+            /* The offset of a failed write is used again. */
+            if (copy->log_offset > last->log_offset) copy->log_offset = last->log_offset;
         }
     }
-    if (table->part_count > 1) qsort(all, count, sizeof *all, compare_times);
+    if (table->part_count > 1) qsort(all, count, sizeof *all, compare_offsets);
     dedup_table_done(table);
     table->part_count = part_count;
     table->bytes = part_count * sizeof *table->parts;
@@ -203,15 +206,27 @@ static size_t remove_oldest(struct dedup_table *table, struct dedup_part *part, 
     return count;
 }
 
-size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s)
+size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s, int64_t log_min)
 {
     if (!table->count) return 0;
     struct dedup_part *part = &table->parts[table->next_expired];
     table->next_expired = (table->next_expired + 1) % table->part_count;
     uint32_t end = part->first;
-    while (end < part->end && part->entries[end].time_s < before_s)
+    while (end < part->end &&
+           (part->entries[end].time_s < before_s || part->entries[end].log_offset < log_min))
         end++;
     return end > part->first ? remove_oldest(table, part, end - part->first) : 0;
+}
+
+int64_t dedup_table_oldest_offset(const struct dedup_table *table)
+{
+    int64_t oldest = INT64_MAX;
+    for (uint32_t i = 0; i < table->part_count; i++) {
+        const struct dedup_part *part = &table->parts[i];
+        if (part->first < part->end && part->entries[part->first].log_offset < oldest)
+            oldest = part->entries[part->first].log_offset;
+    }
+    return oldest;
 }
 
 void dedup_table_evict(struct dedup_table *table)

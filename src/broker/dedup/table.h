@@ -42,9 +42,11 @@ bool dedup_table_has_twice(const struct dedup_table *table, uint64_t hash);
 /* Entries leave in the order in which they were added. The fields come in registers, because
  * copying a struct that was just written stalls the processor. */
 void dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset, uint32_t time_s);
-/* Removes the entries before a time from the next part. A pass over all parts has ended when
- * `next_expired` is 0. Returns the work done, in entries. */
-size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s);
+/* Removes the entries before a time or a log offset from the next part. A pass over all parts has
+ * ended when `next_expired` is 0. Returns the work done, in entries. */
+size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s, int64_t log_min);
+/* Returns the log offset of the oldest entry, or INT64_MAX. */
+int64_t dedup_table_oldest_offset(const struct dedup_table *table);
 /* Removes the oldest sixth of the next part. The table must not be empty. */
 void dedup_table_evict(struct dedup_table *table);
 

@@ -28,7 +28,7 @@ static void fill(struct dedup_table *table)
 static void expire(struct dedup_table *table, uint32_t before_s)
 {
     for (int pass = 0; pass < 2; pass += !table->next_expired) {
-        dedup_table_expire(table, before_s);
+        dedup_table_expire(table, before_s, 0);
         expect_small(table);
     }
 }

@@ -116,7 +116,7 @@ static void spare_held_files(struct cleaning *c)
     int64_t backlog_floor = !is_short_of_space(c) ? 0 : c->offload ? old_end : find_expired_end(c);
     struct retention_log log = log_of(c);
     retention_hold_unconsumed(LIST_OWNER(c, struct store, cleaning), &log);
-    int64_t held_from = holds_resolve(LIST_OWNER(c, struct store, cleaning), backlog_floor);
+    int64_t held_from = holds_resolve(LIST_OWNER(c, struct store, cleaning), backlog_floor, is_short_of_space(c));
     c->was_held = false;
     if (must_force(c) && c->rules.forces_held) return;
     while (c->count && c->starts[c->count - 1] + c->log_file_bytes > held_from) {

@@ -65,6 +65,14 @@ void store_hold_backlog(struct store *s, const char *kind, int64_t log_offset)
     round->backlog_from = log_offset;
 }
 
+void store_hold_recent(struct store *s, const char *kind, int64_t log_offset)
+{
+    struct hold_round *round = &s->cleaning.holds.round;
+    if (round->recent_kind && log_offset >= round->recent_from) return;
+    round->recent_kind = kind;
+    round->recent_from = log_offset;
+}
+
 static void add_message(struct store *s, struct slice topic, int32_t queue_id,
                         struct held_message message)
 {
@@ -239,7 +247,7 @@ static int64_t locate_outside_tier(const struct store *s, struct held_message *m
     return locate(s, &rest);
 }
 
-int64_t holds_resolve(struct store *s, int64_t backlog_floor)
+int64_t holds_resolve(struct store *s, int64_t backlog_floor, bool is_short_of_space)
 {
     struct hold_round *round = &s->cleaning.holds.round;
     size_t count;
@@ -261,6 +269,8 @@ int64_t holds_resolve(struct store *s, int64_t backlog_floor)
                  SLICE_ARG(queue_snapshot_topic(&message->queue)), message->queue.queue_id,
                  message->queue_offset);
     }
+    if (round->recent_kind && !is_short_of_space)
+        store_hold_log(s, round->recent_kind, round->recent_from);
     return lower(round->sample.from, round->ceiling);
 }
 

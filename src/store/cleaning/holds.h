@@ -21,6 +21,8 @@ struct hold_round {
     struct hold_sample sample;
     const char *backlog_kind; /* NULL if store_hold_backlog() was not called. */
     int64_t backlog_from;
+    const char *recent_kind; /* NULL if store_hold_recent() was not called. */
+    int64_t recent_from;
     int64_t upload_limit; /* As sample.from, without the messages that the tier can hold. */
     int64_t ceiling;      /* From earlier samples, or from the leader. */
     char holder[HOLDER_TEXT_BYTES];
@@ -57,7 +59,7 @@ void holds_prepare(struct store *s);
 
 /* Returns the log offset from which this round must keep the log. Backlogs hold nothing below
  * `backlog_floor`. Thread: worker. */
-int64_t holds_resolve(struct store *s, int64_t backlog_floor);
+int64_t holds_resolve(struct store *s, int64_t backlog_floor, bool is_short_of_space);
 
 /* Takes the worker's result. Call it after retention_apply(). */
 void holds_apply(struct store *s);

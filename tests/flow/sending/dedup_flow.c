@@ -382,6 +382,33 @@ TEST(dedup, a_commit_to_a_deleted_topic_does_not_end_a_later_transaction)
     flow_stop(f);
 }
 
+TEST(dedup, an_expired_log_file_stays_until_the_window_ends_or_the_disk_is_short_of_space)
+{
+    static const char first_file[] = "/store/commitlog/00000000000000000000";
+    static char filler[40001];
+    memset(filler, 'x', sizeof filler - 1);
+    for (int is_short = 0; is_short < 2; is_short++) {
+        struct flow *f = flow_start(
+            (const char *const[]){"mappedFileSizeCommitLog=65536", "fileReservedTime=0", NULL});
+        flow_make_topic_with(f, "T", 2, "+dedup.window=120");
+        struct sent first = send_new(f, "DEDUP_ID=a", "x");
+        for (int i = 0; i < 4; i++)
+            send_new(f, "", filler);
+        sim_fs_set_used(f->disk, 80); /* Expired files are due at any hour. */
+        sim_run_for(f->sim, 30000);
+        flow_crash(f);
+        sim_run_for(f->sim, 30000);
+        expect_repeated(f, "DEDUP_ID=a", first);
+        if (is_short) sim_fs_set_used(f->disk, 88);
+        sim_run_for(f->sim, is_short ? 30000 : 90000);
+        EXPECT(!flow_is_there(f, first_file));
+        int64_t now_ms = tasks_wall_ms(rpc_tasks(f->loop));
+        const struct dedup_topic *topic = dedup_find_topic(f->broker, SLICE("T"));
+        EXPECT_EQ(dedup_topic_effective_s(topic, now_ms) < 120, is_short);
+        flow_stop(f);
+    }
+}
+
 TEST(dedup, a_send_whose_write_failed_is_stored_by_its_retry)
 {
     struct flow *f = start_with_window(NULL);

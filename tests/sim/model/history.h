@@ -55,6 +55,7 @@ struct send {
     int topic;
     int key; /* 0: none */
     enum treatment treatment;
+    int64_t sent_wall_ms;
     int64_t due_wall_ms;         /* 0: at once */
     const struct send *previous; /* the key's last acknowledged message when this one was sent */
     bool is_acknowledged;
@@ -68,6 +69,7 @@ struct send {
 
 struct history {
     struct ledger *ledger;
+    struct tasks *clock; /* of a process whose time is never wrong */
     bool forbids_repeats;
     int64_t clock_error_ms; /* the most that a broker's clock has been wrong */
     int topic_count, reader_count;

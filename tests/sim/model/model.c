@@ -143,8 +143,6 @@ static void choose_workloads(struct model *m)
         const struct workload *w = workloads[i];
         int percent = named ? 100 * names_have(named, w->name) : w->percent;
         assert(i < WORKLOADS_MAX);
-        for (int earlier = 0; earlier < i; earlier++)
-            if (is_on[earlier] && names_have(w->excludes, workloads[earlier]->name)) percent = 0;
         if (model_chooses(m, w->name, percent)) switch_on(is_on, i);
     }
     for (int i = 0; workloads[i]; i++) {
@@ -169,6 +167,7 @@ static struct model *model_new(const struct run_options *options)
     m->client_process = sim_process_new(m->sim, CLIENT_IP);
     m->tool_process = sim_process_new(m->sim, CLIENT_IP);
     m->tool_loop = sim_loop_new(m->tool_process);
+    m->history.clock = &m->tool_loop->tasks;
     choose_workloads(m);
     faults_choose(m);
     return m;

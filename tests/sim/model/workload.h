@@ -42,10 +42,9 @@ bool bug_is_planted(const char *name);
 
 struct workload {
     const char *name;
-    int percent;          /* of the seeds of the preset "mixed" have it; 0: only if it is named */
-    const char *needs;    /* workloads that are switched on with it */
-    const char *excludes; /* earlier workloads of the catalog, beside which no seed chooses it */
-    size_t state_bytes;   /* Each run gets a zeroed `state` of this size. */
+    int percent;        /* of the seeds of the preset "mixed" have it; 0: only if it is named */
+    const char *needs;  /* workloads that are switched on with it */
+    size_t state_bytes; /* Each run gets a zeroed `state` of this size. */
 
     /* No server exists yet. Chooses settings, and adds topics and readers to the history. */
     void (*configure)(struct model *m, void *state);
