@@ -149,7 +149,7 @@ static void return_failed_parts(struct move_batch *batch)
         const struct batch_part *part = entry->value;
         if (part->has_failed) buf_put_slice(&body, buf_slice(&part->body));
     }
-    move_store_items(batch->broker, buf_slice(&body), on_returned, batch);
+    move_store_items(batch->broker, buf_slice(&body), 0, on_returned, batch);
     buf_done(&body);
 }
 
@@ -190,6 +190,14 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     count_answer(batch);
 }
 
+void move_batch_ask(struct move_batch *batch, struct slice target, struct rpc_request request)
+{
+    struct earliest_time_reply_header now = {.timestamp = tasks_wall_ms(batch->broker->tasks)};
+    request.kind = &earliest_time_reply_kind;
+    request.header = &now;
+    broker_ask_sibling(batch->broker, target, &request);
+}
+
 void move_batch_send(struct move_batch *batch)
 {
     const struct map_entry *entry;
@@ -201,7 +209,7 @@ void move_batch_send(struct move_batch *batch)
                                       .body = buf_slice(&part->body),
                                       .done = on_reply,
                                       .ctx = part};
-        broker_ask_sibling(batch->broker, entry->key, &request);
+        move_batch_ask(batch, entry->key, request);
     }
     count_answer(batch);
 }

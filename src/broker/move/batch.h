@@ -56,4 +56,7 @@ err_t move_reply_error(err_t e, const struct rpc_reply *reply) MUST_CHECK;
 void move_batch_clear(struct move_batch *batch);
 void move_batch_done(struct move_batch *batch);
 
+/* Sends a request to another group, with this broker's time as its only field. */
+void move_batch_ask(struct move_batch *batch, struct slice target, struct rpc_request request);
+
 #endif

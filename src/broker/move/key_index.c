@@ -201,25 +201,27 @@ static err_t find_key(struct broker *b, const struct message *m, struct key_stat
     return NULL;
 }
 
-/* The clocks of two groups differ, so the producers' times decide between close values. The
- * times of one producer need no other clock, so they are trusted further. */
-static int compare_age(const struct key_state *state, const struct message *m)
+/* The clocks of two groups may have differed as much as they do now, or not at all. Unless both
+ * readings clearly agree, the producers' times decide. The times of one producer need no other
+ * clock, so they are trusted further. */
+static int compare_age(const struct key_state *state, const struct message *m, int64_t ahead_ms)
 {
     if (!state->store_ms) return -1;
     int64_t later_ms = clamped_minus(state->store_ms, m->store_ms);
+    int64_t corrected_ms = clamped_plus(later_ms, ahead_ms);
     bool has_one_producer = state->producer && state->producer == identify_producer(m);
     int64_t skew_ms = has_one_producer ? ONE_PRODUCER_SKEW_MS : CLOCK_SKEW_MS;
-    if (later_ms > -skew_ms && later_ms < skew_ms)
-        later_ms = clamped_minus(state->born_ms, m->born_ms);
-    return (later_ms > 0) - (later_ms < 0);
+    if (later_ms >= skew_ms && corrected_ms >= skew_ms) return 1;
+    if (later_ms <= -skew_ms && corrected_ms <= -skew_ms) return -1;
+    return (state->born_ms > m->born_ms) - (state->born_ms < m->born_ms);
 }
 
-err_t key_index_compare(struct broker *b, const struct message *m, int *out_order)
+err_t key_index_compare(struct broker *b, const struct message *m, int64_t ahead_ms, int *out_order)
 {
     struct key_state state = {0};
     err_t e = find_key(b, m, &state);
     if (e) return e;
-    int order = compare_age(&state, m);
+    int order = compare_age(&state, m, ahead_ms);
     if (order < 0 && state.accepted_log) return still_reading(b, m->topic);
     *out_order = order;
     return NULL;

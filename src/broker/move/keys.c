@@ -3,7 +3,6 @@
  * A batch has two steps. All groups of the topic say of which keys they have a newer value. The
  * other values then go to the queues that their keys hash to. A repeat stores nothing, so the
  * progress is not saved. */
-#include "broker/cluster_client.h"
 #include "broker/move/key_index.h"
 #include "broker/move/mover.h"
 #include "broker/move/read.h"
@@ -95,7 +94,7 @@ static void ask_groups(struct key_move *move, struct slice topic)
                                   .ctx = move};
     for (size_t i = 0; move->question.n && i < targets.count; i++) {
         mover_suspend(move->batch);
-        broker_ask_sibling(move->batch->broker, targets.items[i].name, &request);
+        move_batch_ask(move->batch, targets.items[i].name, request);
     }
     arena_done(&arena);
 }

@@ -1,5 +1,6 @@
 #include "broker/move/receive.h"
 
+#include "base/clamped.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/drain/drain.h"
@@ -25,6 +26,7 @@ struct arrival {
     struct move_item item;
     struct slice stored_as; /* of the class or group that gets a retry; empty: not known */
     const struct topic *topic;
+    int64_t ahead_ms; /* how far the source's clock is ahead */
     bool is_outdated;
     struct buf topic_name, properties, timer_properties;
 };
@@ -135,7 +137,7 @@ static err_t prepare(struct broker *b, struct arrival *a)
     if (!e) e = choose_queue(b, a);
     if (!e && a->topic->compacted && !a->item.due_ms && !a->item.group.n) {
         int order = 0;
-        e = key_index_compare(b, m, &order);
+        e = key_index_compare(b, m, a->ahead_ms, &order);
         a->is_outdated = order >= 0;
     }
     if (!e && b->write_hooks.check) e = b->write_hooks.check(b, m);
@@ -174,10 +176,11 @@ static void on_appended(void *ctx, err_t e)
     free(s);
 }
 
-void move_store_items(struct broker *b, struct slice items, append_done *done, void *ctx)
+void move_store_items(struct broker *b, struct slice items, int64_t ahead_ms, append_done *done,
+                      void *ctx)
 {
     struct storing *s = must_alloc(sizeof *s);
-    struct arrival a = {0};
+    struct arrival a = {.ahead_ms = ahead_ms};
     struct appended appended;
     err_t e = NULL;
     *s = (struct storing){.appending = 1, .done = done, .ctx = ctx};
@@ -193,10 +196,19 @@ void move_store_items(struct broker *b, struct slice items, append_done *done, v
 
 /* --- the requests --- */
 
-/* A refused request must store nothing, because it comes again. */
-static err_t check_items(struct broker *b, struct slice items, const struct topic **out_unsaved)
+/* Returns how far the sender's clock is ahead. Release 0.3.0 does not send its time. */
+static int64_t measure_clock(const struct broker *b, const struct call *call)
 {
-    struct arrival a = {0};
+    int64_t sent_ms;
+    if (!slice_to_i64(frame_get(call->frame, SLICE("timestamp")), &sent_ms)) return 0;
+    return clamped_minus(sent_ms, tasks_wall_ms(b->tasks));
+}
+
+/* A refused request must store nothing, because it comes again. */
+static err_t check_items(struct broker *b, struct slice items, int64_t ahead_ms,
+                         const struct topic **out_unsaved)
+{
+    struct arrival a = {.ahead_ms = ahead_ms};
     err_t e = NULL;
     while (!e && move_item_next(&items, &a.item)) {
         e = prepare(b, &a);
@@ -223,14 +235,15 @@ void handle_move_messages(struct broker *b, struct call *call)
         return;
     }
     const struct topic *unsaved = NULL;
+    int64_t ahead_ms = measure_clock(b, call);
     err_t e = move_items_check(call->body);
     if (!e && drain_state(b) != DRAIN_ACTIVE)
         e = err_new(ERR_NOT_AVAILABLE, "this broker group is being drained");
-    if (!e) e = check_items(b, call->body, &unsaved);
+    if (!e) e = check_items(b, call->body, ahead_ms, &unsaved);
     if (e) {
         call_fail(call, e);
     } else if (!unsaved || !disk_unsaved(b, call, unsaved)) {
-        move_store_items(b, call->body, reply, call);
+        move_store_items(b, call->body, ahead_ms, reply, call);
     }
 }
 
@@ -238,10 +251,11 @@ void handle_find_newer_values(struct broker *b, struct call *call)
 {
     struct buf answers = BUF_EMPTY;
     struct move_item item;
+    int64_t ahead_ms = measure_clock(b, call);
     err_t e = move_items_check(call->body);
     for (struct slice rest = call->body; !e && move_item_next(&rest, &item);) {
         int order = 0;
-        e = key_index_compare(b, &item.message, &order);
+        e = key_index_compare(b, &item.message, ahead_ms, &order);
         buf_put_u8(&answers, order > 0);
     }
     if (e) {

@@ -5,7 +5,8 @@
 #include "broker/state.h"
 
 /* Appends the items (item.h), and has copied them when it returns. `done` runs once, maybe before
- * that; without an error, all are confirmed. */
-void move_store_items(struct broker *b, struct slice items, append_done *done, void *ctx);
+ * that; without an error, all are confirmed. `ahead_ms` is as in key_index_compare(). */
+void move_store_items(struct broker *b, struct slice items, int64_t ahead_ms, append_done *done,
+                      void *ctx);
 
 #endif

@@ -684,16 +684,19 @@ TEST(moves, only_the_newest_value_of_a_key_moves_also_with_a_clock_that_is_ahead
     managed_free(m);
 }
 
-TEST(moves, a_producers_newest_value_wins_although_the_clocks_differ_by_20_seconds)
+TEST(moves, the_newest_value_wins_with_a_clock_that_is_an_hour_ahead_or_was_20_seconds_ahead)
 {
-    for (int ahead = A; ahead <= B; ahead++) {
+    for (int run = 0; run < 4; run++) {
+        int ahead = run % 2 ? B : A;
+        bool is_corrected = run / 2;
         struct managed *m = start(2, 1, usual);
         kinds_put_topic(m, A, "K", 1, COMPACTED);
-        sim_process_set_clock(managed_flow(m, ahead)->process, 20000);
+        sim_process_set_clock(managed_flow(m, ahead)->process, is_corrected ? 20000 : 3600000);
         put_value(m, A, "b", "b1");
         put_value(m, B, "b", "b2");
         put_value(m, B, "d", "d1");
         put_value(m, A, "d", "d2");
+        if (is_corrected) sim_process_set_clock(managed_flow(m, ahead)->process, 0);
         retire(m, A);
         expect_values(m, B, "b2 d1 d2");
         managed_free(m);
