@@ -17,6 +17,7 @@ enum copy_entry_type {
     COPY_TOPIC,     /* key: i64, the table's version counter; value: a row of topics.json */
     COPY_GROUP,     /* the same for subscriptionGroup.json */
     COPY_TOPIC_REMOVED, /* key: as for COPY_TOPIC; value: the name */
+    COPY_CUT_OFF,       /* value: one byte if the group serves on an outdated copy, or else empty */
 };
 
 struct copy_entry {

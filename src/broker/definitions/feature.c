@@ -198,6 +198,7 @@ static bool follow_source(struct broker_definitions *d)
         saved_copy_set_stage(d, STAGE_OUTSIDE);
     }
     if (status.state == DEFINITIONS_CURRENT) member_step(d);
+    late_deletion_step(d, &status);
     if (d->stage <= STAGE_NEW || status.state == DEFINITIONS_STARTING) return false;
     if (!pending_step(d)) return false;
     if (status.state == DEFINITIONS_CURRENT && drain_state(d->broker) != DRAIN_REMOVED)

@@ -11,6 +11,7 @@ enum {
     CLOCK_MARGIN_MS = 5000,
     STAMPS_PER_MS = 1000,
     WATCH_LAG_MAX_MS = 10000, /* A watch's probes end a connection that is slower. */
+    CUT_OFF_MS = 4000,        /* A watch is probed every 3 s. */
 };
 
 /* --- the topic's last message --- */
@@ -104,6 +105,26 @@ static enum deletion_verdict confirm_tombstone(struct broker_definitions *d,
     return DELETION_CHECKING;
 }
 
+/* --- what the next leader must know --- */
+
+struct copy_entry late_deletion_entry(const struct broker_definitions *d)
+{
+    return (struct copy_entry){COPY_CUT_OFF, SLICE(""), slice_of("1", d->late.is_cut_off)};
+}
+
+void late_deletion_step(struct broker_definitions *d, const struct definitions_status *status)
+{
+    struct late_deletions *late = &d->late;
+    bool is_outdated = status->age_ms >= CUT_OFF_MS;
+    bool has_caught_up = !is_outdated && status->state == DEFINITIONS_CURRENT &&
+                         !d->kinds[KIND_INDEX_topic].pending.count;
+    bool is_cut_off = late->is_cut_off ? !has_caught_up : is_outdated && d->is_serving;
+    if (is_cut_off == late->is_cut_off || !replicated_is_on(d->broker)) return;
+    late->is_cut_off = is_cut_off;
+    late->was_cut_off = false;
+    saved_copy_note(d, late_deletion_entry(d));
+}
+
 /* --- the decision --- */
 
 /* Returns whether the record may have been in etcd, unseen, at this monotonic time. */
@@ -112,8 +133,8 @@ static bool may_have_missed(const struct deletion_check *check, int64_t time_ms)
     return time_ms >= 0 && time_ms >= check->current_ms - WATCH_LAG_MAX_MS;
 }
 
-/* Stamps come from another broker's clock. They are the only evidence if an earlier leader took the
- * message, or if a restored etcd has hidden the record. */
+/* Stamps come from another broker's clock. They are the only evidence if a leader died before it
+ * noticed that it was cut off, or if a restored etcd has hidden the record. */
 static bool is_after_stamps(const struct definition *record, int64_t wall_ms)
 {
     return wall_ms > record->deleted / STAMPS_PER_MS &&
@@ -128,7 +149,8 @@ static enum deletion_verdict decide(struct broker_definitions *d, const struct d
     if (!topic || !replicated_is_on(d->broker)) return DELETION_PROCEEDS;
     if (!find_last_message(d, &topic->config, &last_ms)) return DELETION_CHECKING;
     if (last_ms < 0) return DELETION_PROCEEDS;
-    bool may_be_new = may_have_missed(check, replicated_last_append_ms(d->broker, record->name)) ||
+    bool may_be_new = d->late.was_cut_off ||
+                      may_have_missed(check, replicated_last_append_ms(d->broker, record->name)) ||
                       is_after_stamps(record, last_ms);
     if (!may_be_new) return DELETION_PROCEEDS;
     if (!definition_is_live(record)) return confirm_tombstone(d, record, check);

@@ -32,6 +32,7 @@ static void encode_copy(const struct broker_definitions *d, struct buf *out)
     if (d->stage > STAGE_NEW) {
         definitions_each_pair(d->engine, put_pair, out);
         pending_encode(d, out);
+        if (d->late.is_cut_off) copy_put_entry(out, late_deletion_entry(d));
     }
     copy_seal(out);
 }
@@ -202,6 +203,7 @@ static err_t load_entry(struct broker_definitions *d, const struct copy_entry *e
         if (d->stage != STAGE_OUTSIDE) definitions_connect(d);
     }
     if (d->stage <= STAGE_NEW) return NULL;
+    if (entry->type == COPY_CUT_OFF) d->late.is_cut_off = d->late.was_cut_off = entry->value.n;
     if (entry->type == COPY_PENDING || entry->type == COPY_APPLIED) return pending_load(d, entry);
     if (entry->type == COPY_PUT) return definitions_load(d->engine, entry->key, entry->value);
     if (entry->type != COPY_DELETE) return NULL;

@@ -63,6 +63,8 @@ struct late_deletions {
     bool is_asking;                         /* etcd, whether the copy is current */
     int64_t asked_number, confirmed_number; /* of the last request, and the last that succeeded */
     int64_t retry_ms;                       /* 0 unless the last one has failed */
+    bool is_cut_off;  /* The group has served on an outdated copy, and has not caught up since. */
+    bool was_cut_off; /* That began under an earlier leader. */
 };
 
 struct broker_definitions {
@@ -170,6 +172,12 @@ void late_deletion_check(struct broker_definitions *d, const struct definition *
 /* Ends the check, if any, because the topic's record no longer deletes it. */
 void late_deletion_cancel(struct broker_definitions *d, struct slice topic,
                           struct deletion_check *check);
+
+/* Saves whether the group serves on an outdated copy, so that its next leader knows. */
+void late_deletion_step(struct broker_definitions *d, const struct definitions_status *status);
+
+/* Returns the entry that saves it. */
+struct copy_entry late_deletion_entry(const struct broker_definitions *d);
 
 /* --- saved_copy.c --- */
 

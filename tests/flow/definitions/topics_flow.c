@@ -206,6 +206,35 @@ TEST(shared_topics, a_wrong_clock_loses_no_message_of_a_recreated_topic)
     }
 }
 
+TEST(shared_topics, a_later_leader_knows_whether_its_group_was_cut_off)
+{
+    for (int catches_up = 0; catches_up < 2; catches_up++) {
+        struct managed *m = managed_new(2, 1, NULL);
+        kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+        sim_process_set_clock(managed_flow(m, A)->process, 3600000);
+        kinds_cut_off(m, B);
+        sim_run_for(m->sim, 5000);
+        if (catches_up) {
+            kinds_send(m, B, "T", 0, "old");
+            kinds_heal(m);
+            sim_run_for(m->sim, 1000);
+            managed_kill(m, B);
+        }
+        delete_everywhere(m);
+        kinds_put_topic(m, A, "T", 2, FOR_CLUSTER);
+        if (!catches_up) {
+            kinds_send(m, B, "T", 0, "new");
+            managed_kill(m, B);
+        }
+        sim_heal(m->sim);
+        managed_start(m, B);
+        managed_settle(m);
+        EXPECT_EQ(kinds_queues(m, B, "T"), 2);
+        EXPECT_EQ(count_messages(m, B, 0), !catches_up);
+        managed_free(m);
+    }
+}
+
 TEST(shared_topics, messages_from_long_before_a_partition_go_with_the_deleted_topic)
 {
     struct managed *m = managed_new(2, 1, NULL);

@@ -22,6 +22,7 @@ struct change {
     bool was_removed; /* from etcd, by a restore */
     int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
     int known[GROUPS];      /* as in struct probe */
+    int64_t ended_ms;
 };
 
 struct probe {
@@ -32,6 +33,7 @@ struct probe {
     int sent;
     int answered; /* also with an error; or NEVER */
     int32_t epoch;
+    int64_t sent_ms;
 };
 
 struct edit_history {
