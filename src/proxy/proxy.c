@@ -221,7 +221,7 @@ static void end_requests(struct proxy *p)
     brokers_close(&p->brokers);
     while (!list_empty(&p->requests)) {
         struct request *r = LIST_OWNER(list_first(&p->requests), struct request, node);
-        assert(r->gone && "only receive requests wait on a timer");
+        assert(r->gone && "a request that waits on a timer can be ended");
         leave_request(r);
     }
 }

@@ -165,7 +165,12 @@ void request_want(struct request *r, unsigned what, struct slice topic, struct s
 
 bool request_has_route(struct request *r)
 {
-    if (r->wanted.route) return true;
+    if (r->wanted.route && !r->wanted.is_group_unanswered) return true;
+    if (r->wanted.route) {
+        request_fail(r, err_new(ERR_NETWORK, "no broker has told the consumer group's settings; "
+                                             "check that the brokers are running and reachable"));
+        return false;
+    }
     err_t e = r->wanted.route_error;
     r->wanted.route_error = NULL;
     request_fail(r, e);

@@ -127,7 +127,7 @@ struct v2_status *status_ok(struct request *r);
 
 /* Brings the facts `what` (WANT_…) of a topic and a group into r->wanted, then runs next: at once when they are known. */
 void request_want(struct request *r, unsigned what, struct slice topic, struct slice group, void (*next)(struct request *r));
-/* A topic's route is not to be had: ends the request, and says why. False then. */
+/* Returns false, and fails the request, if it lacks its route or no broker has answered about its group. */
 bool request_has_route(struct request *r);
 /* The broker of a handle or of a route, by name; NULL: nobody knows it. */
 struct broker_peer *request_broker(struct request *r, struct slice name);

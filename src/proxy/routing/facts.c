@@ -257,8 +257,21 @@ static bool awaits_new_master(struct fact *f)
     return false;
 }
 
+/* Where the cluster has no topic of its name, whoever is known may know the group. */
+static bool ask_any_broker(struct fact *f)
+{
+    struct map_entry *known;
+    for (size_t at = 0, skip = f->tries; (known = map_next(&f->facts->proxy->brokers.by_name, &at));) {
+        if (skip--) continue;
+        send_question(f, known->value);
+        return true;
+    }
+    return false;
+}
+
 static void ask_broker(struct fact *f)
 {
+    if (!f->route && f->kind == GROUP && !f->unknown && ask_any_broker(f)) return;
     size_t skip = f->tries;
     for (size_t i = 0; f->route && i < f->route->part_count; i++) {
         if (!f->route->parts[i].broker || skip--) continue;
@@ -275,16 +288,6 @@ static void ask_broker(struct fact *f)
                    err_new(ERR_NETWORK,
                            "no broker responded; check that the brokers are running and reachable"),
                    false);
-}
-
-/* Where the cluster has no topic of its name, whoever is known may know the group. */
-static bool ask_any_broker(struct fact *f)
-{
-    size_t at = 0;
-    struct map_entry *first = map_next(&f->facts->proxy->brokers.by_name, &at);
-    if (!first) return false;
-    send_question(f, first->value);
-    return true;
 }
 
 static void on_route(struct waiter *w, struct fact *route)
@@ -450,6 +453,7 @@ static void request_group(struct waiter *w, struct fact *f)
     struct request *r = w->ctx;
     r->wanted.group = f->value;
     if (f->value) r->wanted.group->refs++;
+    r->wanted.is_group_unanswered = !f->value && !f->unknown && !f->is_refused;
     one_is_there(r);
 }
 

@@ -86,7 +86,8 @@ struct wanted {
     err_t route_error;
     enum topic_type type;           /* TOPIC_UNSPECIFIED as well when it is not known */
     bool is_refused;                /* It is not known, because a broker has refused the proxy's credentials. */
-    struct group_facts *group;      /* NULL: there is no such group */
+    struct group_facts *group;      /* NULL: there is no such group, or no broker has told it */
+    bool is_group_unanswered;       /* No broker has answered, so it may well be a FIFO group. */
     struct waiter waiters[WANTS];
     int waits;
     bool asking;                    /* more is to come: next does not run yet */

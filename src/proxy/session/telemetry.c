@@ -116,6 +116,8 @@ void telemetry_goodbye(struct request *r)
 /* A telling of settings under way: the group is looked up before it is answered. */
 struct telling {
     struct v2_settings *settings;
+    struct timer retry;
+    int lookups;
 };
 
 /* False: the stream was ended. */
@@ -244,12 +246,48 @@ static void answer(struct request *r)
     request_free(r);
 }
 
+static void with_group(struct request *r);
+
+/* A retry also asks for a route, in case the proxy knows no broker yet. */
+static void look_up_group(void *ctx)
+{
+    struct request *r = ctx;
+    struct telling *t = r->state;
+    const struct v2_subscription *s = t->settings->subscription;
+    r->gone = NULL;
+    request_want(r, WANT_GROUP | (t->lookups++ ? WANT_ROUTE : 0), first_topic(s), resource_name(s->group), with_group);
+}
+
+static void cancel_lookup(struct request *r)
+{
+    timer_stop(r->proxy->tasks, &((struct telling *)r->state)->retry);
+    request_free(r);
+}
+
+/* With default settings, a push consumer of a FIFO group would ignore the order for as long as it
+ * runs. So it waits for a broker; if its stream ends, it sends its settings again. */
+static void await_broker(struct request *r, struct client *c)
+{
+    enum { RETRY_MS = 500, LOOKUPS_MAX = 60 };
+    struct telling *t = r->state;
+    if (c && c->stream && t->lookups == LOOKUPS_MAX) end(c->stream, GRPC_OK, "%s", "");
+    if (!c || !c->stream || r->proxy->leaving || r->proxy->ending) {
+        request_free(r);
+        return;
+    }
+    r->gone = cancel_lookup;
+    timer_init(&t->retry, look_up_group, r);
+    timer_start(r->proxy->tasks, &t->retry, RETRY_MS);
+}
+
 /* A consumer has started once its settings are answered, so its start offsets are fixed first. */
 static void with_group(struct request *r)
 {
     const struct v2_settings *settings = ((struct telling *)r->state)->settings;
     struct client *c = clients_find(&r->proxy->clients, r->client_id);
-    if (c && !may_consume(r, c, settings)) request_free(r);
+    bool needs_group = settings->client_type != V2_CLIENT_TYPE_SIMPLE_CONSUMER && first_topic(settings->subscription).n;
+    if (needs_group && r->wanted.is_group_unanswered) await_broker(r, c);
+    else if (c && !may_consume(r, c, settings)) request_free(r);
     else if (client_type_is_lite(settings->client_type)) answer(r);
     else group_start_register(r, settings->subscription, answer);
 }
@@ -267,8 +305,7 @@ static void take_settings(struct request *r, struct stream_of_client *s, const s
     *t->settings = *settings;
     r->state = t;
     if (settings->pub_sub_case == V2_SETTINGS_PUBLISHING) answer(r);
-    else request_want(r, WANT_GROUP, (struct slice){NULL, 0},
-                      resource_name(settings->subscription->group), with_group);
+    else look_up_group(r);
 }
 
 /* --- what comes in --- */

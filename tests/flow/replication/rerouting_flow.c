@@ -292,3 +292,28 @@ TEST(rerouting, the_library_soon_uses_a_group_again_that_had_left_the_route)
     close_sender(w, &s);
     grpc_world_stop(w);
 }
+
+TEST(rerouting, a_push_consumer_gets_no_default_settings_while_no_broker_answers)
+{
+    for (int returns = 0; returns < 2; returns++) {
+        struct grpc_world *w = grpc_world_simple();
+        world_topic(w, "T", 1, "+message.type=FIFO");
+        world_group(w, "{\"groupName\":\"G\",\"consumeMessageOrderly\":true}");
+        world_stop_broker(w, 0);
+        struct v2_subscription_entry entry = {.topic = world_name(w, "T")};
+        struct v2_subscription subscription = {.group = world_name(w, "G"),
+                                               .subscriptions = {&entry, 1}};
+        struct v2_settings settings = {.has_client_type = true,
+                                       .client_type = V2_CLIENT_TYPE_PUSH_CONSUMER,
+                                       .pub_sub_case = V2_SETTINGS_SUBSCRIPTION,
+                                       .subscription = &subscription};
+        struct grpc_client_call *stream = world_settings(w, "c", &settings);
+        EXPECT(!world_command(w, stream, 5200));
+        if (returns) {
+            world_start_broker(w, 0);
+            struct v2_telemetry_command *command = world_command(w, stream, 5000);
+            EXPECT(command && command->settings->subscription->fifo);
+        }
+        grpc_world_stop(w);
+    }
+}
