@@ -5,6 +5,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "flow/eviction.h"
+#include "kit/sim_output.h"
 #include "kit/broker_watch.h"
 
 #include <stdio.h>
@@ -75,7 +76,7 @@ static void evict(void *flow)
         tasks_off_turn_end(rpc_tasks(f->loop), &f->evicts);
         tasks_on_turn_end(rpc_tasks(f->loop), &f->evicts);
     }
-    if (f->turns % (TURNS + 1) == 0 && !f->stays_warm) flow_evict(f);
+    if (f->turns % (TURNS + 1) == 0 && !f->stays_warm && !sim_has_waiting_output(f->process)) flow_evict(f);
 }
 
 struct sim_options flow_sim_options(uint64_t seed)

@@ -1,3 +1,4 @@
+#include "kit/sim_output.h"
 #include "kit/sim_world.h"
 
 #include <assert.h>
@@ -586,6 +587,16 @@ void sim_net_kill(struct sim *s, struct sim_process *p)
             send_reset(&c->end[1 - side]);
         }
     }
+}
+
+bool sim_has_waiting_output(const struct sim_process *p)
+{
+    LIST_EACH(&p->sim->conns, n) {
+        const struct sim_end *ends = LIST_OWNER(n, struct sim_conn, node)->end;
+        for (const struct sim_end *e = ends; e < ends + 2; e++)
+            if (e->later && e->open && e->loop->process == p) return true;
+    }
+    return false;
 }
 
 static bool whole(const struct sim_conn *c)

@@ -196,8 +196,6 @@ static struct managed *new_large_cluster(int size)
 {
     struct managed *m = managed_new(1, size, NULL);
     struct buf body = BUF_EMPTY;
-    for (int i = 0; i < size; i++)
-        m->replicas[A][i].flow.stays_warm = true; /* The large table waits for the socket. */
     buf_put_text(&body, "{\"topicConfigList\":[");
     for (int i = 0; i < 600; i++)
         buf_printf(&body,

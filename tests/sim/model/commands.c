@@ -92,6 +92,11 @@ static bool finish(struct command *c, bool must_succeed)
     return succeeded;
 }
 
+bool command_has_ended(const struct command *c)
+{
+    return c->has_ended;
+}
+
 bool command_finish(struct command *c)
 {
     return finish(c, false);

@@ -1,6 +1,7 @@
 /* eviction.c: the kernel drops the pages of the logs and the queues. A broker that touches such a
  * page on its loop would wait for the disk, and crashes here (kit/sim_fs.h). */
 #include "kit/broker_watch.h"
+#include "kit/sim_output.h"
 #include "sim/model/model.h"
 #include "store/store.h"
 
@@ -31,11 +32,9 @@ err_t __wrap_store_close(struct store *s)
 
 static void configure(struct model *m, void *state)
 {
-    struct sim_options *network = sim_tune(m->sim);
+    (void)m;
     (void)state;
     broker_watch_warms_disks = true;
-    /* A reply that waits for its client is not fetched again. */
-    network->window_min_bytes = network->window_max_bytes;
 }
 
 static void step(struct model *m, void *state)
@@ -44,7 +43,7 @@ static void step(struct model *m, void *state)
     if (model_draw(m, STEPS_PER_EVICTION)) return;
     struct replica_group *g = cluster_any_group(m);
     struct host *h = &g->hosts[model_draw(m, g->options.hosts)];
-    if (!h->process) return;
+    if (!h->process || sim_has_waiting_output(h->process)) return;
     if (model_draw(m, 4)) sim_fs_evict(h->disk, GROUP_ROOT "/commitlog");
     if (model_draw(m, 4)) sim_fs_evict(h->disk, GROUP_ROOT "/consumequeue");
 }
@@ -58,6 +57,7 @@ static void reset(struct model *m, void *state)
 
 const struct workload eviction_workload = {
     .name = "eviction",
+    .percent = 30,
     .configure = configure,
     .step = step,
     .free = reset,

@@ -4,6 +4,7 @@
 #include "broker/handlers.h"
 #include "broker/layout/layout.h"
 #include "codec/route_layout.h"
+#include "failover/node.h"
 #include "sim/group_faults.h"
 #include "sim/model/model.h"
 
@@ -63,10 +64,19 @@ static bool wants_to_cancel(struct model *m, void *state)
     return !m->is_drained && !model_draw(m, 3);
 }
 
+/* A cancel that overtakes the command has nothing to cancel. */
+static bool has_begun(void *drain)
+{
+    struct host *leader = replica_group_leader(model_current()->groups[0]);
+    const struct broker *b = leader ? leader->failover->broker : NULL;
+    return command_has_ended(drain) || (b && drain_state(b) != DRAIN_ACTIVE);
+}
+
 static void cancel_drain(struct model *m, void *state)
 {
     (void)state;
     struct command *drain = command_start(m, DRAIN);
+    model_wait(m, has_begun, drain);
     model_run_for(m, model_draw(m, CANCEL_MS));
     command_run(m, "broker drain broker-a --cancel");
     model_count(m, "drains cancelled", !command_finish(drain));
