@@ -3,6 +3,7 @@
 #include "codec/remoting/requests.h"
 #include "codec/stored/record.h"
 #include "failover/failover.h"
+#include "failover/node.h"
 #include "sim/definitions/editor.h"
 
 enum { ELECTION_PAUSE_MS = 1500 };
@@ -70,7 +71,9 @@ static void on_read(struct editor *ed, const struct request *r, const struct fra
 void editor_read(struct editor *ed, int thing, int group)
 {
     ed->seen[thing][group] = -1;
-    if (!editor_find_leader(ed, group)) return;
+    const struct host *leader = editor_find_leader(ed, group);
+    /* A restored etcd can elect a replica that is behind. It takes no writes (F11). */
+    if (!leader || (ed->is_restored && leader->failover->view.record.provisional.is_set)) return;
     editor_request(ed, things[thing].kind->read,
                    (struct request){group, thing, ++ed->history.now, on_read});
 }
@@ -79,7 +82,7 @@ void editor_read(struct editor *ed, int thing, int group)
 
 static void on_sent(struct editor *ed, const struct request *r, const struct frame *reply)
 {
-    struct probe *s = r->subject;
+    struct probe_send *s = r->subject;
     if (reply) s->answered = ++ed->history.now;
     if (is_success(reply)) s->acknowledged = s->answered;
 }

@@ -2,8 +2,9 @@
 
 #include <assert.h>
 
-/* Numbers have four digits, and leave the two bits of a topic's flags that have a meaning. */
-enum { FIRST_NUMBER = 1000, NUMBER_STEP = 4 };
+/* Numbers have four digits, and leave the two bits of a topic's flags that have a meaning.
+ * They lie above the default of popPollingSize. */
+enum { FIRST_NUMBER = 1028, NUMBER_STEP = 4 };
 enum { NOTICE_MS = 5000 };
 
 #define EACH_CHANGE(h, c)                                                                          \
@@ -97,11 +98,11 @@ void history_observe(struct edit_history *h, int thing, int group, int sent, int
         note_applied(h, c, group);
 }
 
-struct probe *history_add_send(struct edit_history *h, int thing, int group)
+struct probe_send *history_add_send(struct edit_history *h, int thing, int group)
 {
     assert(h->send_count < PROBES_MAX);
-    struct probe *s = &h->sends[h->send_count++];
-    *s = (struct probe){
+    struct probe_send *s = &h->sends[h->send_count++];
+    *s = (struct probe_send){
         thing, group, h->known[thing][group], NEVER, .sent = ++h->now, .answered = NEVER};
     s->sent_ms = sim_now_ms(h->ledger->sim);
     return s;
@@ -109,9 +110,9 @@ struct probe *history_add_send(struct edit_history *h, int thing, int group)
 
 /* Returns whether the message's leader worked for long enough after the change to learn of it, or
  * to record that it was cut off. */
-static bool has_outlived(struct edit_history *h, const struct probe *s, const struct change *c)
+static bool has_outlived(struct edit_history *h, const struct probe_send *s, const struct change *c)
 {
-    for (const struct probe *later = s; later < h->sends + h->send_count; later++) {
+    for (const struct probe_send *later = s; later < h->sends + h->send_count; later++) {
         if (later->group == s->group && later->epoch == s->epoch && later->acknowledged != NEVER &&
             later->sent_ms >= c->ended_ms + NOTICE_MS)
             return true;
@@ -121,7 +122,7 @@ static bool has_outlived(struct edit_history *h, const struct probe *s, const st
 
 /* A deletion that ended before this time must spare the message, whenever its group learns of it.
  */
-static int find_creation(struct edit_history *h, const struct probe *s)
+static int find_creation(struct edit_history *h, const struct probe_send *s)
 {
     int created = s->known;
     EACH_CHANGE(h, c)
@@ -150,7 +151,7 @@ static int find_first_deletion(struct edit_history *h, int thing, int last)
 
 /* Returns whether the leader that took the message still led, unaware of the deletion, when the
  * topic was created again. Without a common clock it cannot tell which came first. */
-static bool overlaps_creation(struct edit_history *h, const struct probe *s, int deleted)
+static bool overlaps_creation(struct edit_history *h, const struct probe_send *s, int deleted)
 {
     EACH_CHANGE(h, c)
     {
@@ -162,9 +163,9 @@ static bool overlaps_creation(struct edit_history *h, const struct probe *s, int
 }
 
 /* Returns whether the group may have taken a message after the deletion, without knowing of it. */
-static bool may_keep_queues(struct edit_history *h, const struct probe *old, int deleted)
+static bool may_keep_queues(struct edit_history *h, const struct probe_send *old, int deleted)
 {
-    for (const struct probe *s = h->sends; s < h->sends + h->send_count; s++) {
+    for (const struct probe_send *s = h->sends; s < h->sends + h->send_count; s++) {
         if (s->thing == old->thing && s->group == old->group && s->known < deleted &&
             (s->answered > deleted || overlaps_creation(h, s, deleted)))
             return true;
@@ -175,7 +176,7 @@ static bool may_keep_queues(struct edit_history *h, const struct probe *old, int
 void history_check_messages(struct edit_history *h)
 {
     for (int i = 0; i < h->send_count; i++) {
-        const struct probe *s = &h->sends[i];
+        const struct probe_send *s = &h->sends[i];
         const char *topic = things[s->thing].name;
         if (s->acknowledged == NEVER) continue;
         bool is_required = !may_happen_after(h, s->thing, DELETE, find_creation(h, s));

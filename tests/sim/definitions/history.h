@@ -21,11 +21,11 @@ struct change {
     bool is_blind;    /* It may have been made on a restored etcd that lacked an earlier change. */
     bool was_removed; /* from etcd, by a restore */
     int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
-    int known[GROUPS];      /* as in struct probe */
+    int known[GROUPS];      /* as in struct probe_send */
     int64_t ended_ms;
 };
 
-struct probe {
+struct probe_send {
     int thing, group;
     int known;        /* The group had applied the topic's changes that ended before this time. */
     int acknowledged; /* or NEVER */
@@ -40,7 +40,7 @@ struct edit_history {
     struct ledger *ledger;
     int now;
     struct change changes[CHANGES_MAX];
-    struct probe sends[PROBES_MAX];
+    struct probe_send sends[PROBES_MAX];
     int change_count, send_count;
     int known[THINGS][GROUPS];
     bool may_fork[THINGS];          /* etcd may lack one of its changes. */
@@ -57,7 +57,7 @@ void history_observe(struct edit_history *h, int thing, int group, int sent, int
 /* etcd has gone back to that time. */
 void history_note_restore(struct edit_history *h, int snapshot);
 
-struct probe *history_add_send(struct edit_history *h, int thing, int group);
+struct probe_send *history_add_send(struct edit_history *h, int thing, int group);
 /* Call it when `is_found` is set for all messages that the groups have. */
 void history_check_messages(struct edit_history *h);
 
