@@ -34,6 +34,24 @@ function longestTaskMs() {
   return Math.max(0, ...observer.takeRecords().map((task) => task.duration));
 }
 
+/**
+ * Draws the page again, and returns a check that no task has blocked it since. A busy machine
+ * stretches a task, so it counts for at most the CPU time of the page's thread.
+ */
+async function watchTasks(tab) {
+  const url = tab.page.url();
+  await tab.goto("/topics");
+  const session = await tab.page.context().newCDPSession(tab.page);
+  await session.send("Performance.enable", { timeDomain: "threadTicks" });
+  await tab.follow(url);
+  return async () => {
+    const { metrics } = await session.send("Performance.getMetrics");
+    const cpuMs = 1000 * metrics.find(({ name }) => name === "TaskDuration").value;
+    const wallMs = await tab.page.evaluate(longestTaskMs);
+    assert.ok(cpuMs > 0 && Math.min(cpuMs, wallMs) < MAX_TASK_MS, `${cpuMs}, ${wallMs} ms`);
+  };
+}
+
 test("json_keeps_its_digits_order_and_duplicates", async (t) => {
   const body = String.raw` {"id":9007199254740993, "2":1.10,"id":[-1e400,{ },"\u4e2d\"]\\"],"n":null}`;
   const tab = await openNew(t, "Json", body);
@@ -65,6 +83,7 @@ test("a_4_mib_body_is_shown_in_parts_to_its_end", async (t) => {
   const cluster = await t.cluster();
   const tab = await t.tab(cluster);
   await tab.goto(`/messages/Uploads/${cluster.ids.large}`);
+  const checkTasks = await watchTasks(tab);
   const items = () => view(tab, "JSON").getByText('"A-100"').count();
   assert.equal(await items(), 100);
   await tab.button("Show more").click();
@@ -76,7 +95,7 @@ test("a_4_mib_body_is_shown_in_parts_to_its_end", async (t) => {
     await tab.sees(end);
     assert.ok((await tab.page.locator("*").count()) < MAX_ELEMENTS);
   }
-  assert.ok((await tab.page.evaluate(longestTaskMs)) < MAX_TASK_MS);
+  await checkTasks();
   assert.ok((await download(tab)).equals(Buffer.from(LARGE_BODY)));
 });
 
@@ -84,9 +103,10 @@ test("deep_json_and_a_huge_string_do_not_block_the_page", async (t) => {
   const depth = 1_000_000;
   const body = `["${"x".repeat(depth)}",${"[".repeat(depth)}${"]".repeat(depth)}]`;
   const tab = await openNew(t, "Deep", body);
+  const checkTasks = await watchTasks(tab);
   await tab.sees("more characters in the text view");
   assert.ok((await tab.page.locator("*").count()) < MAX_ELEMENTS);
-  assert.ok((await tab.page.evaluate(longestTaskMs)) < MAX_TASK_MS);
+  await checkTasks();
 });
 
 test("text_parts_split_no_character", async (t) => {

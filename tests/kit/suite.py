@@ -14,10 +14,13 @@ and an empty temporary directory, which is kept if the case fails. Processes tha
 through kit.skylark are ended after it. It fails if a server ended unexpectedly (see kit.exits).
 """
 
+import functools
+import os
 import pathlib
 import shutil
 import sys
 import tempfile
+import time
 import traceback
 
 from kit import exits, skylark
@@ -41,6 +44,18 @@ def quick(function):
     return function
 
 
+def heavy_case(function):
+    """A case that needs minutes or gigabytes. It runs with HEAVY=1, and so in `make night`."""
+
+    @functools.wraps(function)
+    def if_wanted(binary, directory):
+        if not os.environ.get("HEAVY"):
+            raise Skip("it needs HEAVY=1")
+        function(binary, directory)
+
+    return case(if_wanted)
+
+
 def is_selected(name):
     parts = [word for word in sys.argv[2:] if word != "--quick"]
     is_named = not parts or any(part in name for part in parts)
@@ -50,9 +65,10 @@ def is_selected(name):
 def run_case(function, binary):
     name = f"{pathlib.Path(sys.argv[0]).name}.{function.__name__}"
     directory = pathlib.Path(tempfile.mkdtemp(prefix="skylark-test-"))
-    result, failure = f"ok   {name}", ""
+    begun, failure = time.monotonic(), ""
     try:
         function(binary, directory)
+        result = f"ok   {name} ({time.monotonic() - begun:.1f} s)"
     except Skip as reason:
         result = f"skip {name}: {reason}"
     except Exception:

@@ -160,16 +160,6 @@ def count_records(reply):
     return len(list(remoting.records(reply.body)))
 
 
-def heavy_case(function):
-    @functools.wraps(function)
-    def case(binary, directory):
-        if not os.environ.get("HEAVY"):
-            raise suite.Skip("it needs HEAVY=1")
-        function(binary, directory)
-
-    return suite.case(case)
-
-
 def scenario(*settings, heavy=False):
     """A case that gets a Site with these settings."""
 
@@ -181,7 +171,7 @@ def scenario(*settings, heavy=False):
                 function(site)
             assert site.process.child.poll() is None, site.log()[-1000:]
 
-        (heavy_case if heavy else suite.case)(case)
+        (suite.heavy_case if heavy else suite.case)(case)
         return function
 
     return register

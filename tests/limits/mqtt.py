@@ -8,7 +8,7 @@ import functools
 import select
 import socket
 
-from limits.harness import MIB, PATIENCE_S, expect_boundary, heavy_case, names, now_ms, wait_for
+from limits.harness import MIB, PATIENCE_S, expect_boundary, names, now_ms, wait_for
 from limits.ports import require_open_files, source_address
 from mqtt import wire
 from mqtt.observed import Server
@@ -29,7 +29,7 @@ def mqtt_case(*settings, heavy=False):
             function(server)
             server.assert_serves()
 
-        return (heavy_case if heavy else suite.case)(case)
+        return (suite.heavy_case if heavy else suite.case)(case)
 
     return register
 

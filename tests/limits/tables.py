@@ -16,7 +16,6 @@ from limits.harness import (
     PATIENCE_S,
     ROUTE,
     SET_CONFIG,
-    heavy_case,
     names,
     scenario,
     wait_for,
@@ -184,7 +183,7 @@ def a_follower_takes_over_a_large_table(binary, directory):
     check_takeover(binary, directory, LONG_NAMES, names(5000))
 
 
-@heavy_case
+@suite.heavy_case
 def a_follower_takes_over_the_largest_state(binary, directory):
     advised = ["replicaSilenceMillis=10000", "slaveTimeout=20000"]  # See docs/reference/limits.md.
     assert check_takeover(binary, directory, names(499900, 127), names(140000), advised) > 256 << 20

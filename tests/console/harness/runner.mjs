@@ -80,7 +80,11 @@ async function loadTests() {
   return all.filter((test) => isWanted(test) && (test.isQuick || !isQuick));
 }
 
-async function runTest(browser, { name, run }) {
+async function runTest(browser, { name, run, isHeavy }) {
+  if (isHeavy && !process.env.HEAVY) {
+    console.log(`skip ${name}: it needs HEAVY=1`);
+    return true;
+  }
   const context = new Context(browser);
   const begun = Date.now();
   const problems = [];

@@ -19,3 +19,8 @@ export function test(name, run) {
 export function quickTest(name, run) {
   tests.push({ name, run, isQuick: true });
 }
+
+/** A test that needs minutes. It runs with HEAVY=1, and so in `make night`. */
+export function heavyTest(name, run) {
+  tests.push({ name, run, isQuick: false, isHeavy: true });
+}

@@ -17,16 +17,18 @@ static struct replicas *start(const char *const *settings)
     return replicas;
 }
 
-/* Returns the bodies in topic T, one after the other. */
+/* Returns the bodies in topic T, one after the other. A pull ends at the first cold message. */
 static const char *bodies(struct flow *f)
 {
     static char text[256];
-    struct pulled pulled = flow_pull(f, "T", 0, 0, "*");
+    struct pulled pulled = {0};
     size_t n = 0;
     text[0] = 0;
-    for (size_t i = 0; i < pulled.count; i++) {
-        n +=
-            (size_t)snprintf(text + n, sizeof text - n, "%.*s", SLICE_ARG(pulled.messages[i].body));
+    while ((pulled = flow_pull(f, "T", 0, pulled.next, "*")).count) {
+        for (size_t i = 0; i < pulled.count; i++) {
+            n += (size_t)snprintf(text + n, sizeof text - n, "%.*s",
+                                  SLICE_ARG(pulled.messages[i].body));
+        }
     }
     return text;
 }
