@@ -115,6 +115,7 @@ void managed_kill_replica(struct managed_replica *r)
     struct flow *f = &r->flow;
     if (!f->process) return;
     sim_process_kill(f->process);
+    sim_fs_warm(f->disk); /* Closing the store may read the log. */
     sim_fs_stop(f->disk);
     r->cluster->sink.level = LOG_SILENT;
     err_free(failover_free(r->failover));
