@@ -411,6 +411,7 @@ room(broker
     summary/trend_table_test.c
     hold/hold_test.c
     locks/locks_test.c
+    master_slave/recent_hosts_test.c
     members/members_test.c
     members/tally_test.c
     members/view_test.c

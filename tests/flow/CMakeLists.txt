@@ -259,3 +259,8 @@ add_subdirectory(mqtt)
 flow_program(backup_flow_test
   SOURCES storage/backup_flow.c
   USES flow_kit fake_object_store)
+
+foreach(program definitions_flow_test mirror_flow_test pair_flow_test)
+  target_sources(${program} PRIVATE scripted_replies.c)
+  target_link_options(${program} PRIVATE -Wl,--wrap=rpc_peer_request)
+endforeach()

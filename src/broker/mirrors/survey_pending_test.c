@@ -2,6 +2,14 @@
 
 #include "kit/test.h"
 
+static err_t take_reply(struct survey *survey, const char *what, const struct frame *reply)
+{
+    const struct survey_step *step = pending_steps;
+    while (strcmp(step->what, what) != 0)
+        EXPECT(++step < pending_steps + PENDING_STEPS);
+    return step->take(survey, source_reply_error(NULL, &(struct rpc_reply){reply}), reply, NULL);
+}
+
 TEST(survey_pending, a_refused_or_empty_count_is_unknown)
 {
     static const struct {
@@ -22,12 +30,44 @@ TEST(survey_pending, a_refused_or_empty_count_is_unknown)
         struct survey survey = {.source = &source, .knows_pops = true};
         struct slice text = slice_text(replies[i].text);
         struct frame reply = {.code = replies[i].code, .remark = text, .body = text};
-        const struct survey_step *step = pending_steps;
-        while (strcmp(step->what, replies[i].step) != 0)
-            EXPECT(++step < pending_steps + PENDING_STEPS);
-        err_t e = step->take(&survey, source_reply_error(NULL, &(struct rpc_reply){&reply}), &reply,
-                             NULL);
+        err_t e = take_reply(&survey, replies[i].step, &reply);
         EXPECT_EQ(!e, replies[i].is_known);
+        err_free(e);
+    }
+}
+
+TEST(survey_pending, a_revive_queue_is_searched_until_a_checkpoint_or_its_end)
+{
+    static const struct {
+        int32_t code, earlier_requests;
+        const char *next;
+        int64_t popped, offset, queues_left;
+    } cases[] = {
+        {RESPONSE_SUCCESS, 0, "4", 1, 3, 1},
+        {RESPONSE_PULL_RETRY_IMMEDIATELY, 0, "8", 0, 8, 1},
+        {RESPONSE_PULL_RETRY_IMMEDIATELY, STEP_REQUESTS_MAX, "8", 1, 3, 1},
+        {RESPONSE_PULL_OFFSET_MOVED, 0, "5", 0, 5, 1},
+        {RESPONSE_PULL_NOT_FOUND, 0, "9", 0, 9, 0},
+        {RESPONSE_PULL_NOT_FOUND, 0, "no number", UNKNOWN, 3, 1},
+        {RESPONSE_NO_PERMISSION, 0, "9", UNKNOWN, 3, 1},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct survey survey = {.requests = cases[i].earlier_requests,
+                                .revive_tails = {{.offset = 3, .end = 9}},
+                                .revive_tail_count = 1};
+        struct frame reply = {.code = cases[i].code,
+                              .remark = SLICE(""),
+                              .count = 4,
+                              .fields = {{SLICE("maxOffset"), SLICE("9")},
+                                         {SLICE("minOffset"), SLICE("0")},
+                                         {SLICE("nextBeginOffset"), slice_text(cases[i].next)},
+                                         {SLICE("suggestWhichBrokerId"), SLICE("0")}}};
+        err_t e = take_reply(&survey, "search for pop checkpoints", &reply);
+        EXPECT_EQ(e != NULL, cases[i].popped == UNKNOWN);
+        EXPECT_EQ(survey.pending.popped, cases[i].popped);
+        EXPECT_EQ(survey.repeats, cases[i].popped == 0);
+        EXPECT_EQ(survey.revive_tails[0].offset, cases[i].offset);
+        EXPECT_EQ(survey.revive_tail_count, cases[i].queues_left);
         err_free(e);
     }
 }

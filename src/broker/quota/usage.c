@@ -16,11 +16,6 @@ const char *usage_kind_name(enum usage_kind kind)
     return names[kind];
 }
 
-struct quota_usage *usage_find(const struct broker *b, enum usage_kind kind, struct slice name)
-{
-    return map_get(&feature_quota_usage(b)->records[kind], name);
-}
-
 static struct quota_usage *add_record(struct map *records, enum usage_kind kind, struct slice name)
 {
     struct quota_usage *usage = must_zero(sizeof *usage + name.n);

@@ -54,8 +54,6 @@ struct quota_usages {
 struct quota_usage *usage_of(struct broker *b, enum usage_kind kind, struct slice name);
 /* Returns NULL for TENANT_SERVER. */
 struct quota_usage *usage_of_tenant(struct broker *b, const struct tenant *tenant);
-/* Returns NULL if there is no record. */
-struct quota_usage *usage_find(const struct broker *b, enum usage_kind kind, struct slice name);
 
 /* Returns "user", "client" or "topic". */
 const char *usage_kind_name(enum usage_kind kind);

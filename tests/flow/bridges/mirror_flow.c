@@ -6,6 +6,7 @@
 #include "codec/stored/properties.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/consuming/pop_kit.h"
+#include "flow/scripted_replies.h"
 
 #include <stdlib.h>
 
@@ -197,6 +198,48 @@ TEST(mirror, offsets_stop_before_a_local_message_and_stay_while_the_group_is_her
     commit_offset(two.east, "G", "T", 0, 0);
     mirror_await(two.west, "groups.0.replay", "0");
     EXPECT_EQ(flow_offset(two.west, "G", "T", 0), 3);
+    world_free(two.world);
+}
+
+static bool is_viewing;
+
+/* As a Java broker that lets only the group itself pull its retries. */
+static const struct frame *refuse_retry_pull(const struct rpc_request *request)
+{
+    static struct frame refusal = {.code = RESPONSE_NO_PERMISSION};
+    const struct pull_header *pull = request->kind == &pull_kind ? request->header : NULL;
+    refusal.remark = SLICE("retry topic does not match consumer group");
+    is_viewing |= request->code == REQUEST_VIEW_MESSAGE_BY_ID;
+    return pull && slice_starts(pull->topic, SLICE("%RETRY%")) ? &refusal : NULL;
+}
+
+static bool is_set(void *flag)
+{
+    return *(bool *)flag;
+}
+
+TEST(mirror, retries_that_may_not_be_pulled_are_copied_once_through_restarts)
+{
+    struct two two = two_with("flushDiskType=SYNC_FLUSH", "");
+    flow_make_topic(two.east, "%RETRY%G", 1);
+    EXPECT_EQ(flow_code(two.east, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
+                        "{\"groupName\":\"G\"}", NULL),
+              RESPONSE_SUCCESS);
+    commit_offset(two.east, "G", "T", 0, 0);
+    send_numbered(two.east, "%RETRY%G", 0, "r", 0, 2);
+    scripted_reply = refuse_retry_pull;
+    start_mirror(&two, "");
+    for (int i = 1; i <= 2; i++) {
+        struct flow *restarted = i == 1 ? two.east : two.west;
+        is_viewing = false;
+        send_numbered(two.east, "%RETRY%G", 0, "r", 2 * i, 2 * i + 2);
+        EXPECT(sim_run_until(two.world->sim, is_set, &is_viewing, 60000));
+        node_end(restarted, NODE_STOP);
+        node_start(restarted, "");
+        mirror_await_caught_up(two.west);
+    }
+    scripted_reply = NULL;
+    EXPECT_TEXT(queue_bodies(two.west, "%RETRY%G", 0), "r0 r1 r2 r3 r4 r5");
     world_free(two.world);
 }
 

@@ -1,5 +1,6 @@
 /* Static topics on three brokers, made and moved by the admin commands. */
 #include "admin/admin.h"
+#include "broker/state.h"
 #include "codec/logical_queue.h"
 #include "codec/stored/record.h"
 #include "flow/grpc/grpc_world.h"
@@ -186,6 +187,20 @@ TEST(static_topic, offsets_are_logical)
     stop();
 }
 
+TEST(static_topic, the_earliest_store_time_is_that_of_the_oldest_segment)
+{
+    start();
+    struct earliest_time_header h = {.topic = SLICE("S"), .queue_id = 1};
+    int32_t code = REQUEST_GET_EARLIEST_MSG_STORETIME;
+    EXPECT_EQ(send_to(A, "first"), 0);
+    int64_t first_ms = ask(A, code, &earliest_time_kind, &h, NULL, "timestamp");
+    EXPECT(first_ms > 0);
+    admin("remappingStaticTopic -t S -b broker-b", ADMIN_FINE, "");
+    EXPECT_EQ(send_to(B, "second"), 10000);
+    EXPECT_EQ(ask(B, code, &earliest_time_kind, &h, NULL, "timestamp"), first_ms);
+    stop();
+}
+
 TEST(static_topic, a_waiting_pull_ends_with_a_message_a_remapping_or_its_connection)
 {
     start();
@@ -289,4 +304,21 @@ TEST(static_topic, empty_oldest_segments_are_forgotten)
     expect_pulled(C, pull(C, 10000, 0), RESPONSE_SUCCESS, 10001, "stays");
     admin("remappingStaticTopic -t S -b broker-a", ADMIN_FINE, " 3 30000\n");
     stop();
+}
+
+/* Broker a has the epoch of the second move, but not its segment. */
+TEST(static_topic, a_former_broker_forgets_a_queue_only_if_it_has_none_of_its_messages)
+{
+    for (int has_message = 0; has_message < 2; has_message++) {
+        start();
+        if (has_message) EXPECT_EQ(send_to(A, "first"), 0);
+        EXPECT_EQ(map_at(A, LATER, SEGMENT(a, 0, 0) "," SEGMENT(b, 1, 10000)), 0);
+        for (int broker = B; broker <= C; broker++)
+            EXPECT_EQ(map_at(broker, LATER, SEGMENT(a, 0, 0) "," SEGMENT(b, 1, 10000) "," SEGMENT(c, 2, 20000)), 0);
+        sim_run_for(w->sim, TIDIED_MS);
+        const struct queue_mapping *mapping = mappings_find(&w->brokers[A].broker->mappings, SLICE("S"));
+        EXPECT_EQ(mapping_find(mapping, 1) != NULL, has_message);
+        if (has_message) expect_pulled(C, pull(C, 0, 0), RESPONSE_SUCCESS, 1, "first");
+        stop();
+    }
 }

@@ -343,7 +343,7 @@ TEST(static_pop, a_transaction_is_committed_in_a_later_segment_and_across_a_move
 }
 
 /* Sends to broker-a with a delay of 10 s. `more` are further properties. */
-static int64_t send_delayed(const char *topic, const char *more)
+static int64_t send_delayed_body(const char *topic, const char *more, const char *body)
 {
     struct buf properties = BUF_EMPTY;
     buf_printf(&properties, "DELAY\0013\002%s", more);
@@ -354,10 +354,15 @@ static int64_t send_delayed(const char *topic, const char *more)
     struct rpc_request request = {.code = REQUEST_SEND_MESSAGE_V2,
                                   .kind = &send_v2_kind,
                                   .header = &header,
-                                  .body = SLICE("d")};
+                                  .body = slice_text(body)};
     int64_t result = static_ask(team, BROKER_A, &request, NULL);
     buf_done(&properties);
     return result;
+}
+
+static int64_t send_delayed(const char *topic, const char *more)
+{
+    return send_delayed_body(topic, more, "d");
 }
 
 TEST(static_pop, a_sender_cannot_choose_where_a_late_message_goes)
@@ -372,6 +377,20 @@ TEST(static_pop, a_sender_cannot_choose_where_a_late_message_goes)
     EXPECT(world_pull(world, BROKER_B, "S", 0, 10000, &stored));
     EXPECT_TEXT(properties_get(stored.properties, SLICE("REAL_TOPIC")), "S");
     EXPECT_TEXT(properties_get(stored.properties, SLICE("v")), "\377\\\"");
+    team_stop(team);
+}
+
+TEST(static_pop, a_late_message_that_the_leader_refuses_is_popped_from_the_old_segment)
+{
+    start(1);
+    join("G", "*");
+    EXPECT_EQ(send_delayed_body("S", "", "long"), 0);
+    EXPECT_EQ(send_delayed("S", ""), 0);
+    static_move(team, "broker-b");
+    struct rpc_request limit = {REQUEST_UPDATE_BROKER_CONFIG, .body = SLICE("maxMessageSize=3")};
+    EXPECT_EQ(static_ask(team, BROKER_B, &limit, NULL), 0);
+    sim_run_for(world->sim, 15000);
+    expect_drained("G", "*", "longd");
     team_stop(team);
 }
 

@@ -2,6 +2,7 @@
 #include "flow/definitions/managed_kit.h"
 
 #include "broker/definitions/secrets.h"
+#include "flow/scripted_replies.h"
 
 #include <stdio.h>
 
@@ -370,6 +371,60 @@ TEST(managed_accounts, a_record_that_was_changed_in_etcd_is_not_applied)
     managed_do(m, B, REQUEST_AUTH_DELETE_USER, "username=u", NULL);
     EXPECT_EQ(managed_report(m, B).problem.n, 0);
     buf_done(&of_another_user);
+    managed_free(m);
+}
+
+/* No request of this release deletes a key or the settings, so the record is written directly. A
+ * NULL spec gives a tombstone. Group B lists etcd again, because it has missed a change of A. */
+static void put_record(struct managed *m, const char *key, const char *spec)
+{
+    struct buf text = BUF_EMPTY;
+    long long stamp = tasks_wall_ms(rpc_tasks(managed_flow(m, A)->loop)) * 1000;
+    char user[32];
+    snprintf(user, sizeof user, "u%lld", stamp);
+    if (spec)
+        buf_printf(&text, "{\"id\":%lld,\"changed\":%lld,\"spec\":%s}", stamp, stamp, spec);
+    else
+        buf_printf(&text, "{\"deleted\":%lld}", stamp);
+    sim_partition(m->sim, managed_leader(m, B)->ip, MANAGED_ETCD_IP, RECOVERY_MS);
+    fake_etcd_stop(m->etcd);
+    fake_etcd_put(m->etcd, slice_text(key), buf_slice(&text));
+    fake_etcd_start(m->etcd);
+    sim_run_for(m->sim, RECOVERY_MS / 4);
+    add_user(m, A, user);
+    sim_heal(m->sim);
+    sim_run_for(m->sim, RECOVERY_MS);
+    buf_done(&text);
+}
+
+static int key_requests;
+
+static const struct frame *count_key_request(const struct rpc_request *request)
+{
+    key_requests += request->code == REQUEST_GET_CLUSTER_KEYS;
+    return NULL;
+}
+
+static bool is_fetching_key(struct managed *m)
+{
+    key_requests = 0;
+    scripted_reply = count_key_request;
+    sim_run_for(m->sim, RECOVERY_MS);
+    scripted_reply = NULL;
+    return key_requests;
+}
+
+TEST(managed_accounts, tombstones_end_the_search_for_a_key_and_reset_the_settings)
+{
+    struct managed *m = start_locked(2, 1);
+    managed_do(m, B, REQUEST_UPDATE_BROKER_CONFIG, "scope=cluster", "regionId=shared");
+    put_record(m, MANAGED_ETCD_PREFIX "state/key/lost", "{}");
+    EXPECT(is_fetching_key(m));
+    put_record(m, MANAGED_ETCD_PREFIX "state/key/lost", NULL);
+    EXPECT(!is_fetching_key(m));
+    EXPECT(reply_has(m, B, REQUEST_GET_BROKER_CONFIG, "regionId=shared"));
+    put_record(m, MANAGED_ETCD_PREFIX "state/settings/broker", NULL);
+    EXPECT(reply_has(m, B, REQUEST_GET_BROKER_CONFIG, "regionId=DefaultRegion"));
     managed_free(m);
 }
 

@@ -236,3 +236,22 @@ TEST(layout, a_bad_resize_changes_nothing)
     EXPECT_EQ(version_of(f), version);
     flow_stop(f);
 }
+
+TEST(layout, a_static_topic_is_not_resized)
+{
+    struct flow *f = start_with_topic(NULL);
+    EXPECT_EQ(call(f, REQUEST_UPDATE_AND_CREATE_STATIC_TOPIC,
+                   "topic=S;defaultTopic=TBW102;readQueueNums=1;writeQueueNums=1;perm=6;"
+                   "topicFilterType=SINGLE_TAG;order=false",
+                   "{'bname':'a','topic':'S','totalQueues':1,'epoch':1,"
+                   "'hostedQueues':{0:[{'bname':'a','gen':0,'queueId':0,'logicOffset':0}]}}"),
+              0);
+    int32_t opaque =
+        signed_begin(f->caller, NULL, REQUEST_RESIZE_TOPIC, "topic=S", "{'queues':{'a':2}}");
+    struct answer *a = caller_reply(f->caller, opaque, 5000);
+    EXPECT(a->frame.code);
+    EXPECT_TEXT(a->frame.remark, "topic S is static; change it with mqadmin updateStaticTopic");
+    answer_free(a);
+    EXPECT_EQ(flow_send(f, "S", 0, "", "x").code, RESPONSE_SUCCESS);
+    flow_stop(f);
+}

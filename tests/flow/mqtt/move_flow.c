@@ -1,6 +1,8 @@
 /* Draining the session broker moves its sessions. */
 #include "flow/mqtt/mqtt_kit.h"
 
+#include <stdio.h>
+
 static void cut_link(struct managed *m, int from, int to, int64_t ms)
 {
     sim_partition_one_way(m->sim, managed_leader(m, from)->ip, managed_leader(m, to)->ip, ms);
@@ -244,6 +246,25 @@ TEST(mqtt_move, a_source_that_restarts_in_the_hand_over_serves_no_client)
     managed_start(m, B);
     switch_off(site, A);
     expect_state_and_free(site);
+}
+
+TEST(mqtt_move, sessions_go_elsewhere_if_the_target_is_removed_in_the_hand_over)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct site *site = start(3, 1);
+        struct managed *m = site->cluster;
+        char fields[64];
+        site_drain_until(site, HAND_OVER);
+        managed_kill(m, B);
+        if (restarts) {
+            managed_kill(m, A);
+            managed_start(m, A);
+        }
+        snprintf(fields, sizeof fields, "name=broker-b;giveUp=%lld", (long long)DRAIN_GIVE_UP_ALL);
+        kinds_change(m, C, REQUEST_REMOVE_BROKER_GROUP, fields, NULL);
+        switch_off(site, A);
+        expect_state_and_free(site);
+    }
 }
 
 TEST(mqtt_move, a_move_needs_neither_etcd_nor_the_same_gateway)

@@ -3,6 +3,7 @@
 
 #include "broker/feature.h"
 #include "codec/body/table_pages.h"
+#include "flow/scripted_replies.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -677,5 +678,38 @@ TEST(pair, a_slave_that_reaches_only_the_second_address_of_its_master_copies_log
     EXPECT(slice_eq(pair_status(&w->nodes[1]).leader_address, SLICE("10.7.0.1:10911")));
     EXPECT(slice_eq(pair_bodies(&w->nodes[1], "T"), SLICE("one")));
     EXPECT(pair_is_ready(&w->nodes[1]));
+    pair_free(w);
+}
+
+static int32_t emptied_request;
+
+static const struct frame *reply_with_empty_table(const struct rpc_request *request)
+{
+    static struct frame empty;
+    empty.body = SLICE("{\"dataVersion\":{\"counter\":99,\"timestamp\":1}}");
+    return request->code == emptied_request ? &empty : NULL;
+}
+
+TEST(pair, a_slave_keeps_its_tables_if_the_master_sends_empty_ones)
+{
+    static const int32_t requests[] = {REQUEST_GET_ALL_TOPIC_CONFIG,
+                                       REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG};
+    struct pair_world *w = start_pair(AS_SYNC_MASTER, AS_SLAVE);
+    struct flow *slave = &w->nodes[1];
+    EXPECT_EQ(send_code(&w->nodes[0], "kept"), RESPONSE_SUCCESS);
+    EXPECT_TEXT(pair_bodies(&w->nodes[0], "T"), "kept");
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+        emptied_request = requests[i];
+        scripted_reply = reply_with_empty_table;
+        sim_run_for(w->sim, PAIR_SETTLE_MS);
+        scripted_reply = NULL;
+        EXPECT_TEXT(pair_status(slave).problem,
+                    i ? "copy the groups: the table is empty, or has no version"
+                      : "copy the topics: the table is empty, or has no version");
+        EXPECT(pair_has_topic(slave, "T"));
+        sim_run_for(w->sim, PAIR_SETTLE_MS);
+        EXPECT_EQ(pair_status(slave).problem.n, 0);
+    }
+    EXPECT_TEXT(pair_bodies(slave, "T"), "kept");
     pair_free(w);
 }
