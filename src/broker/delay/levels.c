@@ -207,7 +207,8 @@ static void delivered(void *ctx, err_t e)
     }
     if (e && v->failed < 0) v->failed = d->queue_offset;
     if (e) tell_refused(l, v->number, e);
-    else passed(v, d->queue_offset);
+    else if (v->on_their_way) passed(v, d->queue_offset);
+    else passed(v, v->next - 1);   /* It includes the entries that were skipped meanwhile. */
     if (v->failed >= 0 && !v->on_their_way) {
         retry_from(v, v->failed);
         v->failed = -1;

@@ -1,7 +1,9 @@
 /* Messages of delay levels: they wait in SCHEDULE_TOPIC_XXXX and come when they are due, once. */
 #include "flow/flow.h"
 
+#include "base/text.h"
 #include "codec/delay_levels.h"
+#include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
 
 #include <stdio.h>
@@ -347,5 +349,46 @@ TEST(delay, levels_at_rest_cost_no_turn)
     before = sim_turns(f->sim);
     sim_run_for(f->sim, 80000);
     EXPECT(sim_turns(f->sim) - before <= at_rest + 12);   /* a look at the clock each ten seconds */
+    flow_stop(f);
+}
+
+TEST(delay, a_corrupt_record_holds_up_no_other_message_of_its_level)
+{
+    enum { MAGIC_AT = 4 };
+    for (int corrupt = 0; corrupt < 3; corrupt++) {
+        struct flow *f = flow_start(NULL);
+        int64_t log_offsets[3];
+        flow_make_topic(f, "T", 1);
+        for (int i = 0; i < 3; i++) {
+            struct sent sent = flow_send(f, "T", 0, "DELAY=2", i == corrupt ? "corrupt" : "whole");
+            EXPECT_OK(offset_id_parse(slice_text(sent.msg_id), &(struct addr){0}, &log_offsets[i]));
+        }
+        sim_fs_flip(f->disk, "/store/commitlog/00000000000000000000", log_offsets[corrupt] + MAGIC_AT, 0xFF);
+        sim_process_freeze(f->process, true);   /* All three are due in one iteration. */
+        sim_run_for(f->sim, 6000);
+        sim_process_freeze(f->process, false);
+        wait_for(f, "T", 2, 1000);
+        for (int i = 0; i < 2; i++) EXPECT_TEXT(flow_pull(f, "T", 0, i, "*").messages[0].body, "whole");
+        flow_free_broker(f);
+        EXPECT(text_contains(sim_fs_peek(f->disk, "/store/config/delayOffset.json"), "\t2:3"));
+        flow_stop(f);
+    }
+}
+
+TEST(delay, a_message_of_a_deleted_topic_stops_waiting_also_right_after_a_delivery)
+{
+    struct flow *f = flow_start(NULL);
+    struct delete_topic_header deletion = {.topic = SLICE("U")};
+    flow_make_topic(f, "T", 1);
+    flow_make_topic(f, "U", 1);
+    flow_send(f, "T", 0, "DELAY=2", "delivered");
+    flow_send(f, "U", 0, "DELAY=2", "dropped");
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &deletion, NULL, NULL), RESPONSE_SUCCESS);
+    sim_process_freeze(f->process, true);
+    sim_run_for(f->sim, 6000);
+    sim_process_freeze(f->process, false);
+    wait_for(f, "T", 1, 1000);
+    flow_free_broker(f);
+    EXPECT(text_contains(sim_fs_peek(f->disk, "/store/config/delayOffset.json"), "\t2:2"));
     flow_stop(f);
 }
