@@ -35,14 +35,11 @@ bool tier_read_gave(struct store *store, const struct read_result *result)
     return result->slices && record_log_offset(result->slice[0].bytes.p) < store_log_min(store);
 }
 
-static void ignore_fetch(struct store_fetch *fetch)
-{
-    (void)fetch;
-}
-
 void tier_read_prefetch(struct broker *b)
 {
-    struct store_fetch fetch = {.done = ignore_fetch};
+    /* A fetch from the tier never ends within store_fetch(), so it needs no callback. */
+    struct store_fetch fetch = {0};
+    assert(store_needs_tier(b->store));
     store_fetch(b->store, &fetch);
     store_fetch_cancel(&fetch);
 }

@@ -16,11 +16,6 @@
 #include <stdio.h>
 #include <time.h>
 
-static err_t topic_missing(struct slice name)
-{
-    return err_new(ERR_TOPIC_NOT_FOUND, "topic[%.*s] not exist, apply first please!" SEE_FAQ, SLICE_ARG(name));
-}
-
 static err_t check_retry_group(struct broker *b, const struct call *call, struct slice topic)
 {
     struct slice name = topic_name_group(topic);
@@ -39,7 +34,7 @@ static err_t create_topic(struct broker *b, const struct call *call, const struc
     e = check_retry_group(b, call, h->topic);
     if (e) return e;
     *out = topics_ensure(b->topics, h->topic, 1, PERM_READ | PERM_WRITE, false, h->unit_mode ? TOPIC_SYS_UNIT_SUB : 0);
-    return *out ? NULL : topic_missing(h->topic);
+    return NULL;
 }
 
 /* After a restart, only the store knows of such a queue, and only if it was used. So while producers can
