@@ -603,3 +603,20 @@ TEST(breaks, a_new_group_that_starts_at_a_time_chooses_its_offset)
               0);
     end(&s);
 }
+
+TEST(breaks, a_topic_at_its_limit_forgets_a_start_first_and_never_its_deletion)
+{
+    struct break_table table;
+    struct topic_break *points[BREAKS_PER_TOPIC_MAX];
+    break_table_init(&table);
+    points[0] = break_table_add(&table, SLICE("T"), BREAK_DELETION);
+    for (int i = 1; i < BREAKS_PER_TOPIC_MAX; i++)
+        points[i] = break_table_add(&table, SLICE("T"), i == 3 ? BREAK_CLEAN_START : BREAK_LOSS);
+    struct topic_break *loss = break_table_add(&table, SLICE("T"), BREAK_LOSS);
+    EXPECT(points[0]->newer == points[1] && points[2]->newer == points[4]);
+    struct topic_break *newest = break_table_add(&table, SLICE("T"), BREAK_CRASH);
+    EXPECT(map_get(&table.topics, SLICE("T")) == points[0] && points[0]->newer == points[2]);
+    EXPECT(loss->newer == newest);
+    EXPECT_EQ(table.saved_count + table.start_count, BREAKS_PER_TOPIC_MAX);
+    break_table_done(&table);
+}

@@ -331,3 +331,32 @@ TEST(class_heir, is_refused_for_an_ordered_group)
     EXPECT_EQ(set_heir(f, "none", "true"), 0);
     flow_stop(f);
 }
+
+TEST(class_heir, that_is_away_at_the_drop_gets_the_backlog_when_it_returns)
+{
+    char id[32];
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    consumer_leave(&s.stable);
+    classes_send(s.flow, "A", 0, "g1");
+    snprintf(id, sizeof id, "%.*s", SLICE_ARG(classes_of(s.flow).classes.items[1].id));
+    expect_in_reply(s.flow, REQUEST_GET_SUBSCRIPTION_CLASSES, id, "\"dropPassesOn\":1");
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    sim_run_for(s.flow->sim, 90000);
+    s.stable = consumer_join(s.flow, "stable", "A:x");
+    expect_later(&s, "g1");
+    stop(&s);
+}
+
+TEST(class_heir, is_named_in_the_diagnosis_of_the_group)
+{
+    char text[64];
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    expect_later(&s, "g1");
+    snprintf(text, sizeof text, "its heir, class %.*s; its lag is 0",
+             SLICE_ARG(classes_of(s.flow).classes.items[0].id));
+    expect_in_reply(s.flow, REQUEST_WHY_GROUP, NULL, text);
+    stop(&s);
+}

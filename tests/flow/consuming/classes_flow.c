@@ -1008,3 +1008,36 @@ TEST(classes, metrics_of_popped_retries_name_the_retry_topic_of_the_group)
     assert_string_equal(scrape_values(s.f, "rocketmq_pop_revive_retry_messages_total{"), "1 1 ");
     stop_two(&s);
 }
+
+static int32_t commit_on_vip_channel(struct flow *f, int64_t offset)
+{
+    struct class_consumer vip = {f, caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT - 2)};
+    struct update_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("A"), .commit_offset = offset};
+    int32_t code =
+        consumer_request(&vip, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL);
+    consumer_leave(&vip);
+    return code;
+}
+
+TEST(classes, a_commit_on_the_vip_channel_counts_for_the_only_class_on_its_host)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer far = consumer_join(f, "far", "A:x");
+    f->client_loop = sim_loop_new(sim_process_new(f->sim, "10.0.0.77"));
+    struct class_consumer near = consumer_join(f, "near", "A:y");
+    consumer_poll(&near);
+    classes_send(f, "A", 0, "x0");
+    classes_send(f, "A", 0, "y1");
+    classes_send(f, "A", 0, "y2");
+    EXPECT_EQ(commit_on_vip_channel(f, 2), RESPONSE_SUCCESS);
+    struct class_consumer neighbor = consumer_join(f, "neighbor", "A:x");
+    commit_on_vip_channel(f, 3); /* It could be from either class, and is ignored. */
+    consumer_leave(&neighbor);
+    near.offsets[0][0] = -1; /* It asks the broker again. */
+    assert_string_equal(consumer_poll(&far), "x0");
+    assert_string_equal(consumer_poll(&near), "y2");
+    consumer_leave(&far);
+    consumer_leave(&near);
+    flow_stop(f);
+}

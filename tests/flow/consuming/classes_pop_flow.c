@@ -1,6 +1,7 @@
 /* Subscription classes and the other consistency modes, for consumers that pop. */
 #include "flow/consuming/classes_kit.h"
 
+#include "base/memory_budget.h"
 #include "codec/stored/properties.h"
 #include "codec/subscription_set.h"
 
@@ -390,5 +391,23 @@ TEST(pop_classes, reject_refuses_the_pops_of_a_consumer_whose_heartbeat_it_refus
     EXPECT_EQ(pop_by(f, b.caller, &header).code, RESPONSE_ILLEGAL_OPERATION);
     consumer_leave(&a);
     consumer_leave(&b);
+    flow_stop(f);
+}
+
+TEST(pop_classes, a_subscription_that_grows_past_the_memory_limit_is_served_and_forgotten)
+{
+    enum { LARGE_BYTES = 300000, BUDGET_BYTES = 16 * 2 * LARGE_BYTES };
+    struct flow *f = classes_flow_start("subscriptionConsistency=warn");
+    EXPECT_EQ(pop_for_client(f, SLICE("large"), LARGE_BYTES, true), RESPONSE_POLLING_TIMEOUT);
+    EXPECT_EQ(pop_for_client(f, SLICE("grows"), 0, true), RESPONSE_POLLING_TIMEOUT);
+    classes_send(f, "A", 0, "x0");
+    memory_budget_set(BUDGET_BYTES);
+    int32_t code = pop_for_client(f, SLICE("grows"), LARGE_BYTES, true);
+    memory_budget_set(0);
+    EXPECT_EQ(code, RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_for_client(f, SLICE("grows"), 0, false), RESPONSE_SUBSCRIPTION_NOT_EXIST);
+    EXPECT_EQ(pop_for_client(f, SLICE("grows"), LARGE_BYTES, false),
+              RESPONSE_SUBSCRIPTION_NOT_EXIST);
+    EXPECT_EQ(pop_for_client(f, SLICE("large"), LARGE_BYTES, false), RESPONSE_POLLING_TIMEOUT);
     flow_stop(f);
 }

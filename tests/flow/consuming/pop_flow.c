@@ -807,3 +807,54 @@ TEST(pop, clients_of_a_group_that_ask_for_other_tags_are_named_once_a_minute)
     EXPECT_EQ(flow_metric(f, "skylark_subscription_disagreements_total"), 2);
     flow_stop(f);
 }
+
+TEST(pop, a_burst_in_the_revive_queue_is_read_to_its_end)
+{
+    enum { POPS = 20 };
+    struct flow *f = start((const char *[]){"reviveQueueNum=1", "timerStopDequeue=true", NULL}, 1);
+    f->stays_warm = true;
+    send_some(f, 0, 0, POPS * POPPED_MAX);
+    for (int i = 0; i < POPS; i++) {
+        struct popped p = pop_for(f, 5000);
+        EXPECT_EQ(p.count, POPPED_MAX);
+        for (size_t k = i == 0; k < p.count; k++) EXPECT_EQ(pop_ack(f, "G", &p.messages[k]), RESPONSE_SUCCESS);
+    }
+    sim_run_for(f->sim, 10000);
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "timerStopDequeue=false", NULL), RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 2000);
+    flow_crash(f);
+    sim_run_for(f->sim, 10000);
+    const char *revive = "rmq_sys_REVIVE_LOG_DefaultCluster";
+    EXPECT(flow_offset(f, "CID_RMQ_SYS_REVIVE_GROUP", revive, 0) >= POPS * (POPPED_MAX + 1) - 1);
+    struct popped again = pop_once(f);
+    EXPECT_EQ(again.count, 1);
+    EXPECT_TEXT(again.messages[0].m.body, "0");
+    flow_stop(f);
+}
+
+TEST(pop, a_message_returns_if_its_acknowledgement_fails_just_as_its_pop_expires)
+{
+    struct flow *f = start(NULL, 1);
+    f->stays_warm = true;
+    send_some(f, 0, 0, 2);
+    struct popped first = pop_for(f, 5000);
+    sim_run_for(f->sim, 4900);
+    sim_process_freeze(f->process, true);
+    sim_run_for(f->sim, 200);
+    flow_evict(f);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    /* One long iteration, so that the next gets the acknowledgement and then the end of the retry's cold read. */
+    sim_process_delay_work(f->process, 20);
+    sim_tune(f->sim)->turn_max_us = 2000000;
+    sim_process_freeze(f->process, false);
+    sim_run_for(f->sim, 1);
+    sim_tune(f->sim)->turn_max_us = 100;
+    EXPECT(pop_ack(f, "G", &first.messages[0]) != RESPONSE_SUCCESS);
+    sim_fs_heal(f->disk);
+    sim_run_for(f->sim, 30000);
+    struct popped again = pop_once(f);
+    EXPECT_EQ(again.count, 2);
+    EXPECT_TEXT(again.messages[0].m.body, "1");
+    EXPECT_TEXT(again.messages[1].m.body, "0");
+    flow_stop(f);
+}

@@ -281,3 +281,22 @@ TEST(retry, a_message_that_is_tried_often_does_not_grow)
     }
     flow_stop(f);
 }
+
+TEST(retry, a_message_without_space_for_more_properties_becomes_one_dead_letter)
+{
+    static char properties[32700];
+    snprintf(properties, sizeof properties, "UNIQ_KEY=U;TAGS=A;large=%0*d", 32670, 0);
+    for (int32_t level = -1; level <= 1; level++) {
+        struct flow *f = flow_start(NULL);
+        struct message m = first_message(f, properties);
+        struct send_back_header h = back("G", m.log_offset, level);
+        EXPECT_EQ(send_back(f, &h, NULL), RESPONSE_SUCCESS);
+        struct message letter = wait_for(f, "%DLQ%G", 0, 1000);
+        EXPECT_TEXT(letter.body, "body");
+        EXPECT(slice_eq(letter.properties, m.properties));
+        h.offset = letter.log_offset;
+        EXPECT_EQ(send_back(f, &h, NULL), RESPONSE_SUCCESS);
+        EXPECT_EQ(flow_pull(f, "%DLQ%G", 0, 0, "A").max, 1);
+        flow_stop(f);
+    }
+}

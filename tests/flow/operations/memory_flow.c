@@ -109,3 +109,28 @@ TEST(memory, a_stopped_broker_has_given_back_all_that_it_counted)
         memory_count(use, -BUDGET_BYTES);
     }
 }
+
+TEST(memory, full_tables_refuse_new_light_queues_and_serve_the_existing_ones)
+{
+    static const struct {
+        const char *topic, *existing, *added;
+    } sends[] = {
+        {"T", "INNER_MULTI_DISPATCH=%LMQ%a", "INNER_MULTI_DISPATCH=%LMQ%a,%LMQ%b"},
+        {"L", "__LITE_TOPIC=a", "__LITE_TOPIC=b"},
+    };
+    struct flow *f =
+        flow_start((const char *[]){"enableLmq=true", "enableMultiDispatch=true", NULL});
+    flow_make_topic(f, "T", 1);
+    flow_make_topic_with(f, "L", 1, "+message.type=LITE");
+    for (size_t i = 0; i < sizeof sends / sizeof *sends; i++) {
+        EXPECT_EQ(flow_send(f, sends[i].topic, 0, sends[i].existing, "x").code, 0);
+        use_up(MEMORY_TABLES);
+        struct sent refused = flow_send(f, sends[i].topic, 0, sends[i].added, "x");
+        struct sent served = flow_send(f, sends[i].topic, 0, sends[i].existing, "x");
+        give_back(MEMORY_TABLES);
+        EXPECT(refused.code && strstr(refused.remark, "a new light queue is refused"));
+        EXPECT_EQ(served.code, 0);
+        EXPECT_EQ(flow_send(f, sends[i].topic, 0, sends[i].added, "x").queue_offset, 2);
+    }
+    flow_stop(f);
+}

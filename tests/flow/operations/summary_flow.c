@@ -382,3 +382,34 @@ TEST(summary, a_user_sees_the_statistics_only_of_what_it_may_get)
     EXPECT_TEXT(consumers.rows.items[0].connection.client_id, "secret-host");
     flow_stop(flow);
 }
+
+TEST(summary, each_offset_counts_once_when_the_offset_table_grows_meanwhile)
+{
+    enum { GROUPS = 30, QUEUES = 4096 };
+    struct flow *flow = flow_start(keeps_connections);
+    struct slice no_body = {NULL, 0};
+    char text[80];
+    flow_make_topic(flow, "T", QUEUES);
+    flow_make_topic(flow, "U", 1);
+    flow_send(flow, "T", 0, "", "x");
+    for (int i = 0; i < GROUPS; i++) {
+        snprintf(text, sizeof text, "G%d", i);
+        make_group(flow, NULL, text);
+        commit(flow, text, "T", 0, 0);
+    }
+    int32_t slow =
+        access_begin(flow->caller, NULL, REQUEST_GET_GROUP_SUMMARIES, "diff=true", no_body);
+    for (int i = 0; i < GROUPS; i++) {
+        snprintf(text, sizeof text, "consumerGroup=G%d&topic=U&queueId=0&commitOffset=0", i);
+        access_begin(flow->caller, NULL, REQUEST_UPDATE_CONSUMER_OFFSET, text, no_body);
+    }
+    struct group_summaries all;
+    const struct frame *reply = access_reply(flow, slow, 5000);
+    EXPECT_OK(bean_decode(&group_summaries_bean, reply->body, &flow->arena, "summary", &all));
+    EXPECT(all.rows.count >= GROUPS);
+    for (size_t i = all.rows.count - GROUPS; i < all.rows.count; i++) {
+        EXPECT_EQ(all.rows.items[i].diff, 1);
+        EXPECT_EQ(all.rows.items[i].lag, 1);
+    }
+    flow_stop(flow);
+}

@@ -374,3 +374,28 @@ TEST(failover_delivery, an_unconfirmed_pop_hands_out_nothing)
         replicas_stop(replicas);
     }
 }
+
+/* --- a corrupt timer log --- */
+
+TEST(failover_delivery, a_leader_with_a_corrupt_timer_log_delivers_each_message_once)
+{
+    enum { UNIT_BYTES = 52 };
+    static const char *const windows[] = {"timerRollWindowSlot=172800", "timerRollWindowSlot=6"};
+    for (int i = 0; i < 4; i++) {
+        struct replicas *replicas = start(SETTINGS(windows[i / 2]));
+        struct flow *f = replicas->flow;
+        send_timed(f, 28, "d");
+        send_timed(f, 5, "b");
+        send_timed(f, 1, "a");
+        send_timed(f, 16, "c");
+        sim_run_for(f->sim, 2500);
+        sim_fs_flip(f->disk, "/store/timerlog/00000000000000000000", UNIT_BYTES, 0xFF);
+        sim_run_for(f->sim, 6000);
+        EXPECT(flow_is_there(f, "/store/timerlog.damaged"));
+        EXPECT_BODIES(f, "ab");
+        if (i % 2) replicas_fail_over(replicas);
+        sim_run_for(f->sim, 25000);
+        EXPECT_BODIES(f, "abcd");
+        replicas_stop(replicas);
+    }
+}

@@ -632,3 +632,22 @@ TEST(dedup, a_retry_is_answered_after_an_election_and_behind_the_fence_of_a_drai
     EXPECT_EQ(flow_send(managed_flow(m, A), "T", 0, "UNIQ_KEY=b", "x").code, PAUSED);
     managed_free(m);
 }
+
+TEST(dedup, an_unreadable_log_shortens_the_reported_window_and_stops_no_send)
+{
+    struct flow *f = start_with_window(NULL);
+    struct sent old = send_new(f, "UNIQ_KEY=a", "x");
+    /* The slow start of the scan lets the disk fail after the store has opened. */
+    sim_tune(f->sim)->work_max_us = 1000000;
+    flow_restart(f);
+    sim_tune(f->sim)->work_max_us = 100;
+    sim_fs_fail(f->disk, SIM_READ, 1, true, ERR_IO);
+    sim_run_for(f->sim, 5000);
+    sim_fs_heal(f->disk);
+    const struct dedup_topic *topic = dedup_find_topic(f->broker, SLICE("T"));
+    assert_in_range(dedup_topic_effective_s(topic, tasks_wall_ms(f->broker->tasks)), 0, 5);
+    expect_repeated(f, "UNIQ_KEY=b", send_new(f, "UNIQ_KEY=b", "x"));
+    flow_restart(f);
+    expect_repeated(f, "UNIQ_KEY=a", old);
+    flow_stop(f);
+}

@@ -173,3 +173,24 @@ TEST(reply, of_two_connections_with_one_client_id_the_one_that_came_last_gets_it
     caller_close(first);
     flow_stop(f);
 }
+
+TEST(reply, over_a_quota_it_is_pushed_at_once_and_its_sender_waits)
+{
+    struct flow *f = flow_start((const char *[]){"sendQuotaBytesPerClient=10", NULL});
+    struct caller *requester = flow_caller(f);
+    int32_t opaque = 0;
+    produce_as(requester, "r1");
+    for (int i = 0; i < 4; i++) {
+        opaque = begin_reply(f, "REPLY_TO_CLIENT=r1", REQUEST_SEND_REPLY_MESSAGE_V2);
+        struct answer *push = next_push(requester);
+        EXPECT(push);
+        caller_answer(requester, push, RESPONSE_SUCCESS, (struct slice){NULL, 0}, SLICE(""));
+        answer_free(push);
+    }
+    EXPECT_EQ(told(f, opaque, 100).code, -1);
+    struct told late = told(f, opaque, 1000);
+    EXPECT_EQ(late.code, RESPONSE_SUCCESS);
+    EXPECT_EQ(late.queue_offset, 3);
+    caller_close(requester);
+    flow_stop(f);
+}

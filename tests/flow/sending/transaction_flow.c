@@ -995,3 +995,35 @@ TEST(transaction, a_delayed_message_is_committed_once_through_a_crash_while_it_w
     EXPECT_EQ(open_halves(f), 0);
     flow_stop(f);
 }
+
+TEST(transaction, a_corrupt_half_message_cannot_be_committed_and_holds_up_no_other)
+{
+    enum { MAGIC_AT = 4 };
+    struct flow *f = start(NULL);
+    produce_as(f, f->caller, "p");
+    struct prepared corrupt = prepare(f, "", "corrupt");
+    prepare(f, "", "whole");
+    sim_run_for(f->sim, 1000);
+    sim_fs_flip(f->disk, "/store/commitlog/00000000000000000000", corrupt.log_offset + MAGIC_AT, 0xFF);
+    struct asked q = next_question(f, f->caller, 70000);
+    EXPECT_TEXT(q.shown.body, "whole");
+    EXPECT_EQ(answer_question(f, &q, COMMIT), RESPONSE_SUCCESS);
+    EXPECT_EQ(open_halves(f), 0);
+    EXPECT(end(f, &corrupt, COMMIT) != RESPONSE_SUCCESS);
+    EXPECT_EQ(messages_in(f, "T"), 1);
+    flow_stop(f);
+}
+
+TEST(transaction, a_start_restores_more_open_ones_than_one_iteration_reads)
+{
+    enum { OPEN = 4200 };
+    struct flow *f = start((const char *[]){"mappedFileSizeConsumeQueue=200000", NULL});
+    struct prepared last;
+    f->stays_warm = true;
+    for (int i = 0; i < OPEN; i++) last = prepare(f, "", "x");
+    flow_restart(f);
+    EXPECT_EQ(end(f, &last, COMMIT), RESPONSE_SUCCESS);
+    EXPECT_EQ(open_halves(f), OPEN - 1);
+    EXPECT_EQ(messages_in(f, "T"), 1);
+    flow_stop(f);
+}

@@ -345,3 +345,25 @@ TEST(tier_clients, an_outage_shows_in_findings_explanations_and_metrics_until_it
     EXPECT(tiered_finding(f, "tier_corrupt").n && scrape(f, "skylark_tier_corrupt_reads"));
     stop(f);
 }
+
+TEST(tier_clients, an_heir_gets_the_backlog_of_several_queues_from_a_slow_tier)
+{
+    struct flow *f = start_empty();
+    const char *group = "{'groupName':'G','attributes':{'+" HEIR_ATTRIBUTE "':'oldest'}}";
+    flow_make_topic(f, "A", CLASS_QUEUES);
+    EXPECT_EQ(classes_set_mode(f, "isolate"), 0);
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group, NULL),
+              0);
+    struct class_consumer heir = consumer_join(f, "heir", "A:x"),
+                          old = consumer_join(f, "old", "A:g");
+    consumer_poll(&old);
+    classes_send(f, "A", 0, "g");
+    classes_send(f, "A", 1, "g");
+    tiered_push_out(f);
+    tiered_link.delay_ms = 700;
+    consumer_leave(&old);
+    sim_run_for(f->sim, CLASS_GONE_MS + 10000);
+    EXPECT_TEXT(slice_text(consumer_poll(&heir)), "g g");
+    consumer_leave(&heir);
+    stop(f);
+}
