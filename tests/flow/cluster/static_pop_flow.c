@@ -469,3 +469,21 @@ TEST(static_pop, a_new_group_keeps_its_start_while_a_former_broker_is_down)
     expect_drained("F", "*", "123");
     team_stop(team);
 }
+
+TEST(static_pop, a_group_that_pauses_for_minutes_between_segments_keeps_its_order)
+{
+    start(1);
+    join("F", "*");
+    send_each(NULL, "12");
+    struct world_received held = receive("F", "*");
+    EXPECT_EQ(held.count, 2);
+    static_move(team, "broker-b");
+    send_each(NULL, "34");
+    expect_drained("F", "*", "");
+    sim_run_for(world->sim, 130000); /* The unused gate of the second segment is freed. */
+    join("F", "*");
+    expect_drained("F", "*", "");
+    acknowledge("F", "*", &held);
+    expect_drained("F", "*", "34");
+    team_stop(team);
+}
