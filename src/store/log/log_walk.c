@@ -7,6 +7,7 @@
 enum {
     WALK_BYTES = 1 << 20,
     LOOK_BYTES = 16 << 10,
+    DISK_PAGE_BYTES = 4096,
     RECORD_BYTES_MAX = 256 << 20,   /* no message is larger; so much memory may one take */
 };
 
@@ -32,6 +33,11 @@ void log_walk_close(struct log_walk *w)
     *w = (struct log_walk){.file = NULL};
 }
 
+static int64_t page_end(const struct log_walk *w, int64_t at)
+{
+    return at + DISK_PAGE_BYTES - (at - w->start) % DISK_PAGE_BYTES;
+}
+
 /* At least `want` bytes from `at` on, or all that the file has. */
 static err_t view(struct log_walk *w, int64_t at, int64_t want, struct slice *out)
 {
@@ -39,6 +45,7 @@ static err_t view(struct log_walk *w, int64_t at, int64_t want, struct slice *ou
     bool there = at >= w->window_at && at + want <= w->window_at + (int64_t)w->window.n;
     if (!there) {
         int64_t n = want > w->at_once ? want : w->at_once;
+        if (!w->at_once) n = page_end(w, at + want - 1) - at;
         if (n > w->end - at) n = w->end - at;
         buf_clear(&w->window);
         buf_reserve(&w->window, (size_t)n);
@@ -142,11 +149,10 @@ static err_t look_further(struct log_walk *w, struct log_step *out)
     return e;
 }
 
-err_t log_walk_next(struct log_walk *w, struct log_step *out)
+static err_t take_step(struct log_walk *w, struct log_step *out)
 {
     struct slice bytes;
     *out = (struct log_step){.kind = LOG_FILE_END, .at = w->at};
-    w->at_once = WALK_BYTES;
     if (w->at >= w->end) return NULL;
     err_t e = read_record(w, w->at, out);
     if (e) return e;
@@ -165,6 +171,20 @@ err_t log_walk_next(struct log_walk *w, struct log_step *out)
     }
     w->at += out->size;
     return NULL;
+}
+
+err_t log_walk_next(struct log_walk *w, struct log_step *out)
+{
+    w->at_once = WALK_BYTES;
+    return take_step(w, out);
+}
+
+err_t log_walk_next_by_page(struct log_walk *w, struct log_step *out)
+{
+    w->at_once = 0;
+    err_t e = take_step(w, out);
+    if (e) w->at = page_end(w, w->window_at);
+    return e;
 }
 
 err_t log_walk_read(struct log_walk *w, int64_t at, struct log_step *out)

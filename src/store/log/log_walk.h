@@ -37,7 +37,7 @@ struct log_walk {
     int64_t at;                /* where the next step begins */
     struct buf window;
     int64_t window_at;
-    int64_t at_once;           /* bytes to read: more for a walk than for a record somewhere */
+    int64_t at_once;           /* bytes to read: more for a walk than for a record somewhere; 0: to the page's end */
 };
 
 /* The file at `path`, whose first byte is that position of the log; begins there. Opened for reading only. */
@@ -46,6 +46,9 @@ err_t log_walk_open(struct log_walk *w, struct fs *fs, const char *path, int64_t
 void log_walk_close(struct log_walk *w);
 static inline bool log_walk_is_open(const struct log_walk *w) { return w->file; }
 err_t log_walk_next(struct log_walk *w, struct log_step *out) MUST_CHECK;
+/* Takes a step without reading ahead, for a file with unreadable pages. After an error the walk continues behind the page in which the
+ * failed read began. */
+err_t log_walk_next_by_page(struct log_walk *w, struct log_step *out) MUST_CHECK;
 /* The record that begins at a position, whatever the walk is at: LOG_RECORD, LOG_BAD_CHECKSUM, or LOG_NO_RECORD (of no size). */
 err_t log_walk_read(struct log_walk *w, int64_t at, struct log_step *out) MUST_CHECK;
 /* What begins at a position of the file, which is where the walk goes on. */

@@ -6,8 +6,6 @@
 
 #include <inttypes.h>
 
-enum { UNREADABLE_BYTES = 4096 };   /* of the log, passed over after a read that failed */
-
 struct search {
     struct gap *gap;
     struct queue_view view;
@@ -73,11 +71,12 @@ static err_t step_warily(struct search *s)
 {
     struct log_step step;
     int64_t at = s->walk.at;
-    err_t cause = log_walk_read(&s->walk, at, &step);
-    log_walk_go_to(&s->walk, at + (step.size ? step.size : UNREADABLE_BYTES));
-    note(s, &step);
-    if (!cause) return NULL;
-    err_t e = log_walk_read(&s->walk, s->walk.start, &step);
+    err_t cause = log_walk_next_by_page(&s->walk, &step);
+    if (!cause) {
+        note(s, &step);
+        return NULL;
+    }
+    err_t e = file_read_at(s->walk.file, 0, &(uint8_t){0}, 1, &(size_t){0});
     if (!e) log_warn("store.unreadable log_offset=%" PRId64 " text=\"%s\"", at, err_text(cause));
     err_free(cause);
     return e;

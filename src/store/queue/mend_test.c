@@ -465,6 +465,53 @@ TEST(mend, whatever_read_of_a_search_fails_once_costs_no_message)
     }
 }
 
+static const struct fs_ops *sound_disk;
+static int64_t bad_pages[2]; /* Their commit log offsets, within one file. */
+
+static bool touches_bad_page(int64_t at, int64_t end)
+{
+    for (int i = 0; i < 2; i++)
+        if (at < bad_pages[i] + PAGE && end > bad_pages[i]) return true;
+    return false;
+}
+
+/* A log file is recognized by its first record. */
+static err_t read_with_bad_pages(struct file *file, int64_t at, void *p, size_t n, size_t *out_n)
+{
+    uint8_t head[RECORD_SMALLEST] = {0};
+    EXPECT_OK(sound_disk->read_at(file, 0, head, sizeof head, &(size_t){0}));
+    if (record_magic(head) == RECORD_MAGIC_V1) {
+        int64_t from = record_log_offset(head) + at;
+        if (touches_bad_page(from, from + (int64_t)n)) return err_new(ERR_IO, "bad sector");
+    }
+    return sound_disk->read_at(file, at, p, n, out_n);
+}
+
+TEST(mend, unreadable_pages_of_the_log_cost_only_the_messages_in_them)
+{
+    for (int64_t page = 6; page > 0; page -= 5) {
+        struct scene *s = start(QUEUE_OF_SINGLES);
+        struct fs *fs = sim_fs_disk(s->f->disk);
+        struct fs_ops failing = *fs->ops;
+        struct store_fetch fetch;
+        bad_pages[0] = 2 * s->f->options.log_file_bytes + page * PAGE;
+        bad_pages[1] = bad_pages[0] + INT64_C(7) * PAGE;
+        EXPECT(s->log_offset[1010] < bad_pages[0] && bad_pages[1] + PAGE < s->log_offset[1990]);
+        for (int i = 1010; i < 1990; i++)
+            if (touches_bad_page(s->log_offset[i], s->log_offset[i + 1])) s->log_offset[i] = -1;
+        fill(s, path_of(s, 1), bytes_of(s, 10), bytes_of(s, 980), 0);
+        sound_disk = fs->ops;
+        failing.read_at = read_with_bad_pages;
+        fs->ops = &failing;
+        store_fixture_listen(s->f);
+        read_and_wait(s, 1010, &fetch);
+        pass(s->f, 2);
+        store_fixture_expect_said(s->f, "store.unreadable");
+        expect_all(s);
+        end(s);
+    }
+}
+
 TEST(mend, what_is_lost_a_second_time_is_mended_a_second_time)
 {
     struct scene *s = start(QUEUE_OF_SINGLES);
