@@ -21,17 +21,11 @@ static struct addr replication_port(const struct failover *node)
     return at;
 }
 
-static void refuse_stream(void *ctx, struct stream *stream, const struct addr *remote)
-{
-    (void)ctx;
-    (void)remote;
-    stream_close(stream);
-}
-
+/* The listener is closed before the loop can accept a connection, so it needs no callback. */
 err_t leader_check_port(struct failover *node)
 {
     struct addr at = replication_port(node);
-    struct listener_events events = {.accepted = refuse_stream};
+    struct listener_events events = {0};
     struct listener *listener;
     err_t e = loop_listen(node->options.loop, &at, &events, &listener);
     if (!e) listener_close(listener);

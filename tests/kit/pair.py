@@ -48,7 +48,7 @@ class Broker:
         self.ref_dir, self.process = str(ref_dir), None
         self.user = None  # The kit.security.User who signs the requests of call().
 
-    def start(self, keys):
+    def start(self, keys, until="boot success"):
         conf = self.home / "broker.conf"
         own = [f"listenPort={self.port}", f"storePathRootDir={self.home}/store"]
         log = self.home / f"run-{len(list(self.home.glob('run-*')))}.log"
@@ -64,7 +64,7 @@ class Broker:
             self.process = java_server.JavaServer(self.home, *java, log=log, jars=jars)
         conf.write_text("\n".join([*COMMON, *own, *self.keys, *keys, ""]))
         self.process.start_unwatched()
-        servers.wait_for_output(self.process, "boot success", skylark.PATIENCE_S)
+        servers.wait_for_output(self.process, until, skylark.PATIENCE_S)
         return self
 
     def stop(self):

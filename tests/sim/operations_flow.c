@@ -240,3 +240,22 @@ TEST(operation, renew_begins_a_new_epoch_where_elect_changes_nothing)
     scenario_await_whole(&s);
     scenario_finish(&s);
 }
+
+static void hurry(void *node)
+{
+    failover_hurry(node);
+}
+
+TEST(operation, a_second_signal_ends_the_forwarding_of_a_former_leader)
+{
+    struct scenario s = scenario_start(3, 2);
+    host_stop(s.leader, STAY_DOWN);
+    sim_run_for(s.sim, GROUP_HANDOVER_MS / 4);
+    EXPECT(s.leader->process && host_has_logged(s.leader, "failover.lingering"));
+    sim_call(s.leader->loop, hurry, s.leader->failover);
+    sim_run_for(s.sim, GROUP_HANDOVER_MS / 2);
+    EXPECT(!s.leader->process);
+    scenario_await_send(&s);
+    host_start(s.leader);
+    scenario_finish(&s);
+}

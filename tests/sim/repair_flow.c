@@ -13,6 +13,7 @@ enum {
     LOG_OFFSET_AT = 35,
     BODY_AT = RECORD_HEAD_BYTES + 1,
     REPAIR_MS = 1500,
+    FOLLOWER_RETRY_MS = 60000,
     SCRUB_MS = 8000,
 };
 
@@ -234,4 +235,44 @@ TEST(repair, a_new_leader_with_corrupt_state_gets_it_from_the_former_one)
         EXPECT_EQ(host_status(s.follower).totals.repaired_records, 1);
         scenario_finish(&s);
     }
+}
+
+static const struct fs_ops *sound_disk;
+static int64_t unwritable_offset;
+
+static err_t write_around_bad_sector(struct file *file, int64_t at, const void *p, size_t n)
+{
+    if (at == unwritable_offset) return err_new(ERR_IO, "bad sector");
+    return sound_disk->write_at(file, at, p, n);
+}
+
+TEST(repair, a_leader_that_cannot_write_the_copy_hands_over_and_repairs_later)
+{
+    struct scenario s = start_with_messages(2, 3);
+    struct fs *fs = sim_fs_disk(s.leader->disk);
+    struct fs_ops failing = *fs->ops;
+    sound_disk = fs->ops;
+    failing.write_at = write_around_bad_sector;
+    fs->ops = &failing;
+    unwritable_offset = offset_of(&s, 1);
+    s.group->flipped_offset = unwritable_offset + BODY_AT;
+    flip(s.leader, s.group->flipped_offset, 1);
+    int code = 0;
+    for (int32_t queue = 0; queue < LEDGER_QUEUES && !code; queue++) {
+        struct pull_header header = group_pull_header(queue, 0);
+        struct rpc_request pull = {REQUEST_PULL_MESSAGE, &pull_kind, &header};
+        code = group_client_call(&s.world->admin, s.leader, &pull);
+    }
+    EXPECT_EQ(code, RESPONSE_SERVICE_NOT_AVAILABLE);
+    EXPECT(host_has_logged(s.leader, "failover.repair_failed"));
+    EXPECT(scenario_await_leader(&s, s.leader) == s.follower);
+    EXPECT_EQ(count_missing(&s, s.follower), 0);
+    sim_run_for(s.sim, SCRUB_MS);
+    scenario_send(&s, 3);
+    EXPECT(!have_same_first_file(s.leader, s.follower));
+    fs->ops = sound_disk;
+    sim_run_for(s.sim, FOLLOWER_RETRY_MS);
+    EXPECT_EQ(host_status(s.leader).totals.repaired_records, 1);
+    EXPECT(have_same_first_file(s.leader, s.follower));
+    scenario_finish(&s);
 }

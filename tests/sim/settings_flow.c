@@ -1,6 +1,8 @@
 /* Settings and accounts that all replicas of a failover group share, and the checks of etcd. */
 #include "sim/scenario.h"
 
+#include <stdio.h>
+
 enum { COPY_MS = 1500 };
 
 static int32_t set_key(struct scenario *s, struct host *h, const char *text)
@@ -63,6 +65,34 @@ TEST(settings, a_key_of_one_machine_changes_only_the_replica_that_is_asked)
     EXPECT(set_key(&s, s.third, "brokerIP1=10.9.9.9") > 0);
     expect_retention(&s, 72);
     EXPECT(!s.third->config.skylark.access_log);
+    scenario_finish(&s);
+}
+
+TEST(settings, a_saved_value_that_a_replica_cannot_use_costs_no_other_key)
+{
+    struct scenario s = scenario_start(2, 2);
+    host_kill(s.follower, STAY_DOWN);
+    sim_fs_restart(s.follower->disk);
+    EXPECT_OK(fs_put_file(sim_fs_disk(s.follower->disk), GROUP_ROOT "/config/groupSettings",
+                          SLICE("flushDiskType=OF_A_LATER_RELEASE\nfileReservedTime=100\n")));
+    host_start(s.follower);
+    EXPECT(host_has_logged(s.follower, "config.group_setting_refused key=\"flushDiskType\""));
+    EXPECT_EQ(s.follower->config.store.flush_disk_type, SYNC_FLUSH);
+    EXPECT_EQ(s.follower->config.store.clean_reserved_hours, 100);
+    scenario_await_whole(&s);
+    scenario_finish(&s);
+}
+
+TEST(settings, a_leader_that_is_given_its_own_address_keeps_leading)
+{
+    struct scenario s = scenario_start(2, 2);
+    char key[32];
+    snprintf(key, sizeof key, "brokerIP1=%s", s.leader->ip);
+    EXPECT_EQ(set_key(&s, s.leader, key), 0);
+    EXPECT(host_has_logged(s.leader, "broker.advertising"));
+    sim_run_for(s.sim, COPY_MS);
+    scenario_send(&s, 3);
+    EXPECT_EQ(scenario_record(&s).epoch, 1);
     scenario_finish(&s);
 }
 

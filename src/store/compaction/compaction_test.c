@@ -531,6 +531,31 @@ TEST(compaction, messages_that_the_commit_log_lost_make_room_for_those_that_get_
     store_fixture_free(f);
 }
 
+TEST(compaction, an_empty_last_file_is_removed_when_the_commit_log_has_lost_its_end)
+{
+    struct store_fixture *f = begin(25);
+    struct fs *fs = sim_fs_disk(f->disk);
+    send(f, "a", "a0");
+    fill(f, ENTRIES - 1);
+    store_fixture_close(f);
+    EXPECT_OK(fs_put_file(fs, LOG_FOLDER "/00000000000000002300", SLICE("")));
+    EXPECT_OK(fs_rename(fs, "/store/compaction", "/kept"));
+    EXPECT_OK(fs_remove_tree(fs, "/store"));
+    store_fixture_open(f);
+    send(f, "a", "a0");
+    store_fixture_close(f);
+    EXPECT_OK(fs_rename(fs, "/kept", "/store/compaction"));
+    start(f);
+    EXPECT(files_in(f, LOG_FOLDER) == 1 && files_in(f, ENTRY_FOLDER) == 1);
+    EXPECT(!is_there(f, LOG_FOLDER "/damaged"));
+    send(f, "b", "b1");
+    fill(f, 2 * ENTRIES);
+    compact(f);
+    restart(f);
+    expect_all(f, "0:a0 1:b1");
+    store_fixture_free(f);
+}
+
 /* --- topics come and go --- */
 
 TEST(compaction, a_deleted_topic_takes_its_files_along_and_a_new_one_of_that_name_begins_empty)

@@ -305,3 +305,35 @@ TEST(lmq, kills_power_cuts_and_full_disks_leave_each_light_queue_with_the_messag
     for (uint64_t seed = 1; seed <= 20; seed++) run_history(seed, false, false);
     for (uint64_t seed = 1; seed <= 30; seed++) run_history(seed, false, true);
 }
+
+TEST(lmq, old_deletions_are_forgotten_and_no_deleted_queue_returns_after_a_crash)
+{
+    enum { QUEUES = 1000, OLD = 990 };
+    struct store_fixture *f = start_with(true, QUEUES, 1);
+    char name[32];
+    append_for(f, "Gone", "%LMQ%kept");
+    store_delete_topic(f->store, SLICE("Gone"));
+    for (int i = 0; i < QUEUES; i++) {
+        snprintf(name, sizeof name, "%%LMQ%%%d", i);
+        append_for(f, "T", name);
+        if (i == OLD) { /* Moves the checkpoint. */
+            store_fixture_close(f);
+            store_fixture_open(f);
+        }
+        store_delete_topic(f->store, slice_text(name));
+    }
+    fake_tasks_advance(&f->tasks, 100);
+    fake_tasks_settle(&f->tasks);
+    store_fixture_kill(f);
+    store_fixture_open(f);
+    EXPECT(!store_was_deleted(f->store, SLICE("%LMQ%0"), 0));
+    EXPECT(store_was_deleted(f->store, SLICE("%LMQ%995"), 0));
+    EXPECT(store_was_deleted(f->store, SLICE("Gone"), 0));
+    for (int i = 0; i < QUEUES; i++) {
+        snprintf(name, sizeof name, "%%LMQ%%%d", i);
+        EXPECT_EQ(store_fixture_max(f, name, 0), 0);
+    }
+    EXPECT_EQ(store_fixture_max(f, "T", 0), QUEUES);
+    EXPECT_EQ(store_fixture_max(f, "%LMQ%kept", 0), 1);
+    store_fixture_free(f);
+}

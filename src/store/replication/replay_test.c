@@ -2,7 +2,7 @@
 
 #include "codec/stored/record.h"
 
-enum { QUEUE_OFFSET_LAST_BYTE = 27 };
+enum { MAGIC_BYTE = 5, QUEUE_OFFSET_LAST_BYTE = 27 };
 
 static void append_message(struct store_fixture *f, struct message m, const char *properties)
 {
@@ -239,6 +239,28 @@ TEST(replay, resumes_after_a_queue_could_not_be_written)
     sim_fs_heal(p.replica->disk);
     pair_checkpoint(p.replica);
     pair_synchronize(p);
+    pair_expect_same_queue(p, "T", 0);
+    pair_free(p);
+}
+
+TEST(replay, a_record_that_changes_before_its_confirmation_stops_the_replica_until_a_restart)
+{
+    struct pair p = pair_open(STORE_FAILOVER);
+    const char *why = NULL;
+    pair_append(p.leader, "T", 0, 2);
+    int64_t third = store_log_max(p.leader->store);
+    pair_append(p.leader, "T", 0, 1);
+    pair_copy(p, 1000);
+    pair_flip(p.replica, third + MAGIC_BYTE, 1);
+    store_fixture_listen(p.replica);
+    pair_confirm(p.replica, store_log_max(p.leader->store));
+    EXPECT(!store_is_working(p.replica->store, &why));
+    store_fixture_expect_said(p.replica, "changed the record at commit log offset %d", (int)third);
+    EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 2);
+    store_fixture_kill(p.replica);
+    store_fixture_open(p.replica);
+    pair_synchronize(p);
+    EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 3);
     pair_expect_same_queue(p, "T", 0);
     pair_free(p);
 }

@@ -742,3 +742,22 @@ TEST(model, the_tier_loses_no_message_and_leaks_no_object_through_failovers)
         run_history(seed);
     }
 }
+
+TEST(tier_lineage, whichever_local_read_of_an_upload_fails_no_message_or_object_is_left_behind)
+{
+    bool has_failed = true;
+    for (uint64_t nth = 1; has_failed; nth++) {
+        struct tier_group *g = group_open(STORE_FAILOVER);
+        struct store_fixture *f = g->members[0];
+        group_send(f, "T", 5, 1);
+        uint64_t reads = sim_fs_calls(f->disk, SIM_READ);
+        sim_fs_fail(f->disk, SIM_READ, nth, false, ERR_IO);
+        group_offload(g, f);
+        has_failed = sim_fs_calls(f->disk, SIM_READ) - reads >= nth;
+        sim_fs_heal(f->disk);
+        group_expect(f, "T", 0, 5, 1);
+        group_expect_no_leak(g, f);
+        EXPECT(!store_tier_status(f->store).error);
+        group_free(g);
+    }
+}

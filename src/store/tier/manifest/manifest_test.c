@@ -97,6 +97,31 @@ TEST(tier_manifest, refuses_truncated_bytes_and_a_later_version)
     buf_done(&bytes);
 }
 
+TEST(tier_manifest, a_queue_that_reuses_its_offsets_drops_only_its_own_earlier_messages)
+{
+    struct buf table = BUF_EMPTY, bytes = BUF_EMPTY;
+    struct manifest *m = make_sample(&table);
+    int64_t ms = 1700000000002, data_bytes = 700;
+    int64_t serial = manifest_find_queue(m, manifest_find_topic(m, SLICE("Logs")), 0)->row.serial;
+    struct tier_share share = {SLICE("Logs"), 0,   QUEUE_OF_BATCHES, 0, 2, 100, ms, ms, 8192,
+                               {{1}},         true};
+    struct tier_commit commit = {12288, &share, 1, &data_bytes, 1, 1, 300};
+    buf_clear(&table);
+    manifest_add_segment(m, &(struct segment_id){0xb2, 8192, 1, 4, 1}, &commit, &table);
+    EXPECT_OK(manifest_encode(m, &bytes));
+    manifest_unref(&m);
+    EXPECT_OK(manifest_decode(buf_slice(&bytes), &m));
+    const struct manifest_topic *topic = manifest_find_topic(m, SLICE("Logs"));
+    const struct manifest_queue *q = manifest_find_queue(m, topic, 0);
+    EXPECT(q->min_offset == 0 && q->row.before_end == 0 && q->row.end_offset == 2);
+    EXPECT(q->row.serial != serial && m->segments[0].needs_review);
+    EXPECT_EQ(manifest_find_queue(m, topic, 1)->row.end_offset, 9);
+    EXPECT_EQ(manifest_topic_size(m, topic).bytes, 800 + 100);
+    manifest_unref(&m);
+    buf_done(&bytes);
+    buf_done(&table);
+}
+
 TEST(tier_manifest, has_stable_keys)
 {
     char key[OBJECT_KEY_BYTES];
