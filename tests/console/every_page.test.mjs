@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { gzipSync } from "node:zlib";
 import * as checks from "./harness/checks.mjs";
 import { HOSTILE, pagesOf, populate, READER } from "./harness/scenario.mjs";
-import { quickTest, test } from "./harness/suite.mjs";
+import { heavyTest, quickTest, test } from "./harness/suite.mjs";
 import { checkPages } from "./harness/tour.mjs";
 
 const { accessibilityFindings, alerts, changingButtons, failingCommands } = checks;
@@ -25,7 +25,7 @@ test("passes_axe_in_the_light_theme_and_suits_the_keyboard", async (t) => {
   assert.ok((await checkPages(tab, { pages: all, dialogs: all })) >= MIN_DIALOGS);
 });
 
-test("passes_axe_in_the_dark_theme_and_in_chinese", async (t) => {
+heavyTest("passes_axe_in_the_dark_theme_and_in_chinese", async (t) => {
   const tab = await t.tab(await t.cluster(), { theme: "dark", locale: "zh-CN" });
   const all = [alerts, placeholders, accessibilityFindings, untranslated];
   await checkPages(tab, { pages: all, dialogs: all });

@@ -12,7 +12,7 @@ JAVA_SUITES = {
     "both_ways_delay": (0.6, 120),
     "both_ways_pop": (0.6, 120),
     "both_ways_transactions": (0.6, 120),
-    "controller_group": (1, 600),
+    "controller_group": (0.6, 500),
     "convert": (0.7, 60),
     "dedup_reuse": (0.7, 60),
     "definitions_file": (0.7, 60),
@@ -23,7 +23,7 @@ JAVA_SUITES = {
     "migration": (1, 200),
     "mqadmin": (0.8, 130),
     "mqadmin_cluster": (0.6, 200),
-    "mqadmin_output": (0.6, 300),
+    "mqadmin_output": (0.5, 150),
     "replicated_pair": (0.7, 300),
     "static_topics": (0.7, 150),
     "subscriptions": (0.6, 150),
@@ -73,7 +73,8 @@ def interop(plan):
 def sdks(plan):
     arrangements = ["server:raw+python", "server:node", "server:go", "server:java"]
     if plan.is_full:
-        arrangements += ["java-broker:raw", "java-proxy:raw", "proxy:raw", "loops:raw+python"]
+        arrangements += ["java-broker:raw", "java-proxy:raw", "proxy:raw"]
+        arrangements += ["loops:raw+python" if plan.is_night else "loops:raw"]
         arrangements += ["server:rust", "server:cpp", "proxy:cpp"]
     return [sdk(plan, "sdks", arrangement) for arrangement in arrangements]
 
@@ -94,7 +95,7 @@ def java(plan):
     if plan.is_full:
         yield from (suite(script, *cost) for script, cost in JAVA_SUITES.items())
         yield suite("both_ways", 0.7, 120, "queueJournalThreshold=1", suffix="-journal")
-        failovers = plan.amount("FAILOVERS", 0, 20, 200)
+        failovers = plan.amount("FAILOVERS", 0, 8, 200)
         yield suite("failovers", 1, 15 * failovers, failovers)
         yield suite("lost_replies", 1, 10 * failovers, failovers)
     for server in ["java", "java-cluster"] if thorough else plan.pick([], ["java"]):
@@ -104,13 +105,15 @@ def java(plan):
 def security(plan):
     servers = plan.pick(["one_server"], [])
     yield plan.suite("security/matrix", "security/matrix", *servers, offline=True)
-    for client in plan.pick(["go-short"], ["java", "java4", "admin", "go"]):
+    for client in plan.pick(
+        ["go-short"], ["java", "admin", "go"], ["java", "java4", "admin", "go"]
+    ):
         yield remoting_client(plan, "security", client, env=SECURE)
     if not plan.is_full:
         short = {"SHORT": 1, "PYTEST_ARGS": "-n 0 -k message_carries"}
         yield sdk(plan, "security", "server:python", env=SECURE | short, seconds=20)
         return
-    for language in "python", "raw", "node", "go", "java", "rust":
+    for language in "python", "raw", "node", "java", *plan.pick([], [], ["go", "rust"]):
         yield sdk(plan, "security", f"server:{language}", env=SECURE)
     yield sdk(plan, "security", "proxy:go", env=SECURE)
     yield plan.suite("security/operation", "security/operation", offline=True)

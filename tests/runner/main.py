@@ -23,7 +23,7 @@ from runner.report import Report
 QUICK_JVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 SWITCHES = {
     "--full": "run the whole matrix, and fail on a skip that tests/allowed-skips.txt lacks",
-    "--night": "like --full, with hours of new seeds; without names, only the parts that grow",
+    "--night": "like --full, with hours of new seeds, the heavy cases and more arrangements",
     "--resume": "leave out the jobs that have passed on the same commit with the same changes",
     "--list": "print the jobs instead of running them",
     "--no-build": "use the programs as they are",
@@ -159,3 +159,6 @@ def main():
     except KeyboardInterrupt:
         print("tests/run: interrupted; add --resume to continue", file=sys.stderr)
         return 130
+    except BrokenPipeError:  # The reader has seen enough, as in `--list | head`.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 141

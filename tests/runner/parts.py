@@ -53,7 +53,7 @@ def queues(plan):
 
 
 def limits(plan):
-    options = {"cores": 0.7, "seconds": plan.pick(10, 600), "env": plan.at_night("HEAVY")}
+    options = {"cores": 0.5, "seconds": plan.pick(10, 600, 3600)}
     yield plan.suite("limits/run", "limits/run", *plan.quick, needs=JARS, offline=True, **options)
 
 
@@ -66,7 +66,7 @@ def mqtt(plan):
 
 def console(plan):
     """Beside other suites, the Java broker of `api` can miss the console's timeout of 2 s."""
-    for script, cores, full_s in ("run", 0.8, 1200), ("api_schema", 0.6, 400), ("api", 1.5, 250):
+    for script, cores, full_s in ("run", 0.8, 700), ("api_schema", 0.8, 200), ("api", 1.2, 200):
         options = {"cores": plan.pick(0.5, cores), "seconds": plan.pick(45, full_s)}
         name = f"console/{script}"
         yield plan.suite(name, name, *plan.quick, needs=JARS + GO, **options)
@@ -100,7 +100,7 @@ def sim(plan):
 def crash(plan):
     cuts = plan.amount("CUTS", 40, 400, 200000)
     yield model(plan, "crash", "src/store/store_test", cuts, "model.*")
-    kills = plan.amount("CRASHES", 20, 200, 2000)
+    kills = plan.amount("CRASHES", 20, 100, 2000)
     for half, count in enumerate([kills - kills // 2, kills // 2], 1):
         options = {"cores": 0.6, "seconds": 1.5 * count, "offline": True}
         yield plan.suite(f"crash/kills.{half}", "crash/run", count, **options)
@@ -120,28 +120,28 @@ def library(plan):
 
 def fuzz(plan):
     """libFuzzer measures wall time, so it would try fewer inputs as a batch job."""
-    each_s = plan.amount("FUZZ_SECONDS", 0, 3, 600)
+    each_s = plan.amount("FUZZ_SECONDS", 0, 1, 600)
     yield Job(
         "fuzz/targets",
         ["tests/fuzz/run", each_s],
         cores=plan.pick(1, 1, CORES),
         seconds=30 + 110 * each_s,
-        needs=plan.pick([], ["build/fuzz"]),
-        targets=plan.pick(["sanitized:fuzz_targets"], []),
-        env=plan.pick({"FUZZ_BUILT": plan.sanitized}, {}) | plan.seeds,
+        needs=plan.pick([], [], ["build/fuzz"]),
+        targets=[] if plan.is_night else ["sanitized:fuzz_targets"],
+        env=({} if plan.is_night else {"FUZZ_BUILT": plan.sanitized}) | plan.seeds,
     )
 
 
 def ledger(plan):
-    """A case with load keeps two cores busy, so the full run takes the cases one at a time."""
-    options = {"cores": 1.5, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 1, 2)}}
+    """A case with load needs more than one core, so the full run makes a job of each."""
+    options = {"cores": 1.25, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 1, 2)}}
     options |= {"seconds": plan.pick(140, 200), "needs": CLIENTS + plan.pick((), RELEASES)}
     if not plan.is_full:
         yield plan.suite("ledger/run", "ledger/run", "--quick", **options)
         return
     source = (ROOT / "tests/ledger/run").read_text()
     for case in re.findall(r"^@suite\.case\n(?:@.*\n)*def (\w+)", source, re.M):
-        yield plan.suite(f"ledger/{case}", "ledger/run", case, kind=Kind.ALONE, **options)
+        yield plan.suite(f"ledger/{case}", "ledger/run", case, **options)
     for build in "sanitized", "threads":
         yield from under_sanitizer(plan, build)
 
@@ -154,8 +154,7 @@ def under_sanitizer(plan, build):
         yield Job(f"ledger/{build}-{name}", command, **options)
     options |= {"kind": Kind.ALONE, "seconds": 120, "env": {"STEPS": "kill_leader"}}
     case = "everything_runs_at_once" if plan.is_night else "every_due_delivery_happens"
-    if build == "sanitized" or plan.is_night:
-        yield Job(f"ledger/{build}-run", ["tests/ledger/run", server, case], **options)
+    yield Job(f"ledger/{build}-run", ["tests/ledger/run", server, case], **options)
 
 
 def readme(plan):
@@ -185,7 +184,7 @@ def soak(plan):
 QUICK = [lint, modules, runner, unit, cli, readme, security, system, console, mqtt, limits]
 QUICK += [sim, crash, library, fuzz, interop, sdks, java, ledger]
 FULL = [*QUICK, queues]
-NIGHT = [lint, crash, sim, fuzz, interop, java, limits, soak]
+NIGHT = [*FULL, soak]
 
-PARTS = {part.__name__: part for part in [*FULL, *NIGHT, flow]}
+PARTS = {part.__name__: part for part in [*NIGHT, flow]}
 ALIASES = {"swap": "system", "rooms": "modules"}

@@ -39,6 +39,7 @@ class Plan:
     def suite(self, name, script, *arguments, **options):
         """A job for `tests/SCRIPT SERVER ARGUMENT...`."""
         options.setdefault("targets", ["plain:skylark", "plain:libskylark"])
+        options["env"] = self.at_night("HEAVY") | options.get("env", {})
         return Job(name, [f"tests/{script}", self.server, *arguments], **options)
 
 

@@ -30,7 +30,7 @@ class Report:
         self.durations.append((ended.cpu_s, ended.wall_s, job.cores, job.name))
         verdict = "FAIL" if result.failed else "warn" if ended.status else "ok  "
         counts = f"{result}, " if job.is_test else ""
-        print(f"{verdict} {job.name}: {counts}{ended.wall_s:.0f} s")
+        print(f"{verdict} {job.name}: {counts}{ended.wall_s:.0f} s, {ended.cpu_s:.0f} CPU s")
         for skip in results.skips_in(ended.text):
             print(f"  skip {skip}")
         if result.reason:

@@ -24,8 +24,8 @@ class Queue:
 
     @staticmethod
     def rank(job):
-        # A batch job for all cores would otherwise wait until all narrow ones have ended.
-        return job.kind.value, -job.cores if job.kind is Kind.BATCH else 0, -job.seconds
+        # A job for several cores would otherwise wait until all narrow ones have ended.
+        return job.kind.value, -max(job.cores, 1), -job.seconds
 
     def is_ready(self, job):
         return not any(
