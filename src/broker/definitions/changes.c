@@ -101,13 +101,13 @@ static err_t change_local_entry(struct change *c, size_t index)
     return e;
 }
 
-static void change_locally(struct saver_waiter *waiter, err_t e)
+/* It takes one turn, because only a managed broker has changes with many entries. */
+static void change_locally(struct change *c)
 {
-    struct change *c = LIST_OWNER(waiter, struct change, waiter);
-    for (size_t count = 0; !e && c->begun < c->request.count; count++) {
-        if (count == ENTRIES_PER_TURN && replicated_yield(c->broker, waiter)) return;
+    struct saver_waiter *waiter = &c->waiter;
+    err_t e = NULL;
+    while (!e && c->begun < c->request.count)
         e = change_local_entry(c, c->begun++);
-    }
     waiter->done = on_saved;
     if (e) {
         end_change(c, e);
@@ -249,8 +249,7 @@ void definitions_change(struct broker *b, const struct spec_change *change)
     struct broker_definitions *d = feature_definitions(b);
     struct change *c = change_new(b, change);
     if (d && d->stage == STAGE_OUTSIDE) {
-        c->waiter.done = change_locally;
-        change_locally(&c->waiter, NULL);
+        change_locally(c);
     } else if (d && definitions_are_managed(b)) {
         c->k = kind_named(d, slice_text(change->kind->name));
         c->deadline_ms = definitions_now(d) + REQUEST_WAIT_MS;

@@ -70,10 +70,6 @@ err_t replicated_check_change(const struct broker *b) MUST_CHECK;
  * long. It may run at once. */
 void replicated_wait(struct broker *b, struct saver_waiter *waiter);
 
-/* Interrupts a long change, so that the leader can send heartbeats. Returns false outside failover
- * mode. Else `waiter` runs in a later turn, or with NOT_AVAILABLE when the broker stops. */
-bool replicated_yield(struct broker *b, struct saver_waiter *waiter);
-
 /* Answers SUCCESS with the bean as its body, after replicated_wait(). Takes the call. */
 void replicated_reply_bean(struct broker *b, struct call *call, const struct bean *bean,
                            const void *value);

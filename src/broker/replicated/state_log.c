@@ -300,16 +300,6 @@ static bool may_append(const struct state_log *log)
     return !list_empty(&log->waiters) || state_sources_have_changes(log);
 }
 
-static void resume_one_change(struct state_log *log)
-{
-    struct list_node *node = list_first(&log->yielded);
-    if (!node) return;
-    struct saver_waiter *waiter = LIST_OWNER(node, struct saver_waiter, node);
-    list_remove(node);
-    waiter->done(waiter, NULL);
-    state_log_wake(log);
-}
-
 /* Consumer offsets alone wait for the tick; they would otherwise follow every confirmation. */
 static void run_soon(void *ctx)
 {
@@ -317,7 +307,6 @@ static void run_soon(void *ctx)
     advance_flight(log);
     bool is_urgent = state_sources_are_urgent(log) || !list_empty(&log->waiters);
     if (is_urgent && may_append(log)) state_log_append(log);
-    resume_one_change(log);
 }
 
 /* A full batch in a newer log file releases the older files for cleaning (RP5). */
@@ -364,15 +353,6 @@ void replicated_wait(struct broker *b, struct saver_waiter *waiter)
     }
 }
 
-bool replicated_yield(struct broker *b, struct saver_waiter *waiter)
-{
-    struct state_log *log = b->state_log;
-    if (!log || !log->is_running) return false;
-    list_add(&log->yielded, &waiter->node);
-    state_log_wake(log);
-    return true;
-}
-
 /* --- life --- */
 
 static void on_saver_changed(struct saver_journal *journal)
@@ -386,7 +366,6 @@ void state_log_init(struct state_log *log, struct broker *b)
     log->journal.changed = on_saver_changed;
     log->needs_full = true;
     list_init(&log->waiters);
-    list_init(&log->yielded);
     list_init(&log->flight.waiters);
     timer_init(&log->soon, run_soon, log);
     timer_init(&log->tick, run_tick, log);
@@ -402,7 +381,6 @@ void state_log_stop(struct state_log *log)
     if (may_append(log)) state_log_append(log);
     fail_waiters(log, "the broker is stopping");
     err_t e = not_replicated("the broker is stopping");
-    saver_run_waiters(&log->yielded, e);
     /* The image lacks what the job has, so the savers must write their files themselves. */
     if (log->flight.job) end_entries(log, e);
     err_free(e);

@@ -55,9 +55,8 @@ struct state_log {
     size_t replay_cost; /* of the batches since, in bytes */
 
     struct flight flight;
-    int64_t retry_ms;    /* monotonic; after a failure no batch starts before it */
-    bool has_failed;     /* the last batch did */
-    struct list yielded; /* of replicated_yield() */
+    int64_t retry_ms; /* monotonic; after a failure no batch starts before it */
+    bool has_failed;  /* the last batch did */
     struct timer soon, tick;
 };
 
