@@ -252,8 +252,9 @@ static void on_saved(struct saver_waiter *w, err_t e)
     struct revival *r = LIST_OWNER(w, struct revival, saved);
     r->waits = false;
     list_node_init(&w->node);
+    if (e) try_later(r);
+    else if (!r->pop->stopped) go_on(r);
     err_drop(e, "the save is retried");
-    if (!r->pop->stopped) go_on(r);
 }
 
 static void on_again(void *ctx)

@@ -1,6 +1,7 @@
 /* Rules from a topic to a topic: what is copied, where it starts, and what stops it. */
 #include "flow/bridges/rule_kit.h"
 
+#include "base/memory_budget.h"
 #include "codec/bytes/compress.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -282,6 +283,46 @@ TEST(rule, its_start_survives_a_kill_before_the_offsets_are_saved)
     rule_flow_stop(f, &target);
 }
 
+TEST(rule, waits_for_the_disk_to_find_its_start_and_may_end_meanwhile)
+{
+    enum { NOTHING, DELETION, RESTART };
+    for (int event = NOTHING; event <= RESTART; event++) {
+        struct flow *f = rule_flow_start(&target, NULL);
+        rule_send(f, "S", 0, "", "old");
+        sim_run_for(f->sim, 15000);
+        flow_evict(f);
+        sim_process_delay_work(f->process, 200);
+        rule_create(f, "r", "{" S_TO_T "}");
+        sim_process_delay_work(f->process, 0);
+        if (event == DELETION) rule_delete(f, "r");
+        if (event == RESTART) flow_restart(f);
+        rule_send(f, "S", 0, "", "new");
+        sim_run_for(f->sim, 3000);
+        EXPECT_TEXT(rule_bodies(f, "T", 0), event == DELETION ? "" : "new");
+        rule_flow_stop(f, &target);
+    }
+}
+
+TEST(rule, a_dead_letter_that_cannot_be_stored_is_tried_again)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    rule_create(f, "r", "{" S_TO_T ",'path':'$.data.absent'}");
+    rule_send(f, "S", 0, "", "{\"absent\":1}");
+    rule_drain(f, "r", 1000);
+    sim_fs_fail(f->disk, SIM_NAME, 1, true, ERR_IO);
+    rule_send(f, "S", 0, "", "kept");
+    sim_run_for(f->sim, 40000);
+    /* The topic of its retry cannot be saved either, and pop must pause between attempts. */
+    EXPECT(sim_fs_calls(f->disk, SIM_NAME) < 1000);
+    EXPECT(access_contains(rule_status(f, "r", "lastError"), "a dead letter could not be stored"));
+    EXPECT_EQ(rule_number(f, "r", "deadLetters"), 0);
+    sim_fs_heal(f->disk);
+    rule_drain(f, "r", 120000);
+    EXPECT_TEXT(rule_bodies(f, DEAD, 0), "kept");
+    EXPECT_EQ(rule_number(f, "r", "deadLetters"), 1);
+    rule_flow_stop(f, &target);
+}
+
 TEST(rule, a_pause_and_a_change_take_effect_at_once)
 {
     struct flow *f =
@@ -482,4 +523,40 @@ TEST(rule, a_test_shows_the_result_and_has_no_effect)
     EXPECT_EQ(target.count, 0);
     EXPECT_TEXT(rule_bodies(f, "T", 0), "");
     rule_flow_stop(f, &target);
+}
+
+/* Sends as the rule "r" does when it runs on another broker. */
+static const struct frame *send_for_rule(struct flow *f, int queue_id)
+{
+    return access_ask(f, "root", REQUEST_SEND_MESSAGE_V2, "x",
+                      "a=skylark-rule-r&b=mine&c=TBW102&d=4&e=%d&f=0&g=1&h=0", queue_id);
+}
+
+TEST(rule, its_owner_pays_for_the_queues_that_it_opens_from_another_broker)
+{
+    enum { BUDGET_BYTES = 1 << 30, QUEUES = 300 };
+    struct flow *f = access_start(NULL);
+    access_add_user(f, "ann");
+    access_add_entry(f, "ann", "Allow", "*", "All");
+    EXPECT_EQ(access_ask(f, "root", REQUEST_UPDATE_AND_CREATE_TOPIC, "",
+                         "topic=mine&defaultTopic=TBW102&readQueueNums=%d&writeQueueNums=%d&perm=6&"
+                         "topicFilterType=SINGLE_TAG&order=false",
+                         QUEUES, QUEUES)
+                  ->code,
+              0);
+    EXPECT_EQ(create_as_ann(f), RESPONSE_SUCCESS);
+    memory_budget_set(BUDGET_BYTES);
+    int64_t tight_bytes = memory_allowance(MEMORY_TABLES) / 4 * 3;
+    memory_count(MEMORY_TABLES, tight_bytes);
+    int opened = 0;
+    while (opened < QUEUES && !send_for_rule(f, opened)->code)
+        opened++;
+    struct slice refusal = send_for_rule(f, opened)->remark;
+    int32_t code_of_open_queue = send_for_rule(f, 0)->code;
+    memory_count(MEMORY_TABLES, -tight_bytes);
+    memory_budget_set(0);
+    EXPECT(slice_starts(refusal, SLICE("[QUOTA]")) && access_contains(refusal, "user's share"));
+    EXPECT_EQ(code_of_open_queue, RESPONSE_SUCCESS);
+    EXPECT_EQ(send_for_rule(f, opened)->code, RESPONSE_SUCCESS);
+    flow_stop(f);
 }
