@@ -1,5 +1,8 @@
 /* Where publishes are stored while groups and queues change. */
 #include "flow/mqtt/mqtt_kit.h"
+#include "broker/mqtt/cluster/state.h"
+
+#include <stdio.h>
 
 #define FIFO FOR_CLUSTER ";attributes=+message.type=FIFO"
 
@@ -108,5 +111,51 @@ TEST(mqtt_placement, subscribers_read_a_new_group_from_its_first_message)
     managed_start(m, B);
     site_produce(site, B, "first");
     device_expect(reader, "first ");
+    site_free(site);
+}
+
+/* --- full tables --- */
+
+/* Fills both tables with entries that have nothing to do. */
+static void fill_tables(void *ctx)
+{
+    struct mqtt_cluster *cluster = ctx;
+    char name[32];
+    for (int i = 0; i < OUTBOX_DESTINATIONS_MAX; i++) {
+        snprintf(name, sizeof name, "topic-%d", i);
+        EXPECT(outbox_add_destination(cluster, slice_text(name)));
+    }
+    for (int i = 0; i < INBOX_SOURCES_MAX; i++) {
+        snprintf(name, sizeof name, "source-%d", i);
+        inbox_note_position(&cluster->inbox, &(struct mqtt_feed_position){slice_text(name), 0, i});
+    }
+}
+
+TEST(mqtt_placement, full_tables_keep_a_waiting_topic_and_a_recent_source)
+{
+    struct managed *m = managed_new(0, 1, NULL);
+    managed_start_alone(m->replicas[A]);
+    managed_start(m, B);
+    kinds_put_topic(m, B, "f", 1, "");
+    kinds_put_topic(m, B, "t", 1, "");
+    struct site *site = site_new(m);
+    struct device *device = device_new(site, "device", "t/p");
+    struct flow *a = &m->replicas[A][0].flow;
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(a->broker);
+    site_produce(site, B, "before");
+    publish(device, "a");
+    device_expect(device, "before ");
+    sim_partition(m->sim, m->replicas[A][0].ip, m->replicas[B][0].ip, 1500);
+    publish(device, "bc");
+    managed_settle(m);
+    sim_call(a->loop, fill_tables, cluster);
+    EXPECT_EQ(cluster->outbox.destinations.count, OUTBOX_DESTINATIONS_MAX);
+    EXPECT_EQ(cluster->inbox.sources.count, INBOX_SOURCES_MAX);
+    EXPECT(map_get(&cluster->inbox.sources, SLICE("broker-b")));
+    EXPECT(!map_get(&cluster->inbox.sources, SLICE("source-0")));
+    expect_stored(m, B, "abc");
+    device_publish(device, "t/p", "after");
+    device_expect(device, "after ");
+    EXPECT_EQ(flow_pull(managed_flow(m, B), "t", 0, 0, "*").count, 2);
     site_free(site);
 }

@@ -34,8 +34,9 @@ static void forget_oldest_source(struct inbox *inbox)
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&inbox->sources, &at));) {
         const struct inbox_source *source = entry->value;
-        if (!source->is_busy && (!oldest || source->last.store_ms < oldest->last.store_ms))
-            oldest = source;
+        /* Until its copies are read back, a source's position is older than they are. */
+        if (source->is_busy || source->appended_end > inbox->position) continue;
+        if (!oldest || source->last.store_ms < oldest->last.store_ms) oldest = source;
     }
     if (oldest) free_source(map_remove(&inbox->sources, oldest->last.broker));
 }
