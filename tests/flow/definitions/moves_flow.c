@@ -657,6 +657,32 @@ TEST(moves, a_drained_group_stays_drained_while_a_new_leader_checks_its_values)
     managed_free(m);
 }
 
+TEST(moves, timers_and_values_wait_until_another_group_has_a_write_queue)
+{
+    for (int is_value = 0; is_value < 2; is_value++) {
+        struct managed *m = start(2, 1, usual);
+        kinds_put_topic(m, A, "K", 1, is_value ? COMPACTED : FOR_CLUSTER);
+        if (is_value)
+            put_value(m, A, "a", "a1");
+        else
+            send_timer(managed_flow(m, A), "K", 0);
+        kinds_change(m, A, REQUEST_UPDATE_AND_CREATE_TOPIC,
+                     "topic=K;defaultTopic=TBW102;readQueueNums=1;writeQueueNums=0;perm=6;"
+                     "topicFilterType=SINGLE_TAG;order=false;" FOR_CLUSTER,
+                     NULL);
+        begin_drain(m, A);
+        sim_run_for(m->sim, LATE_MS);
+        EXPECT(report(m, A).state != DRAIN_DRAINED);
+        if (!strstr(m->body, "no other active broker group has queues of K"))
+            fail_msg("%s", m->body);
+        kinds_put_topic(m, B, "K", 1, "");
+        await_drained(m, A);
+        if (!is_value) pass_delay(m);
+        expect_values(m, B, is_value ? "a1" : "later");
+        managed_free(m);
+    }
+}
+
 TEST(moves, only_the_newest_value_of_a_key_moves_also_with_a_clock_that_is_ahead)
 {
     struct managed *m = start(3, 1, usual);

@@ -1,5 +1,6 @@
 /* access_flow.c: what users may do at a broker, by the names in their requests. */
 #include "flow/security/access_kit.h"
+#include "broker/quota/creators.h"
 #include "flow/replication/failover_kit.h"
 
 #include "codec/stored/record.h"
@@ -406,7 +407,18 @@ TEST(access, a_closed_connection_and_a_deleted_topic_leave_their_users_counts)
     access_send(f, "writer", "mine", "");
     caller_close(f->caller);
     f->caller = flow_caller(f);
-    EXPECT_EQ(access_ask(f, "root", REQUEST_DELETE_TOPIC_IN_BROKER, "", "topic=theirs")->code, 0);
+    access_add_entry(f, "writer", "Allow", "Topic:own*", "Create");
+    for (int i = 0; i < 2; i++) {
+        EXPECT_EQ(
+            access_ask(f, "writer", REQUEST_UPDATE_AND_CREATE_TOPIC, "",
+                       "topic=own%d&defaultTopic=TBW102&readQueueNums=1&writeQueueNums=1&perm=6&"
+                       "topicFilterType=SINGLE_TAG&order=false",
+                       i)
+                ->code,
+            0);
+    }
+    EXPECT_EQ(access_ask(f, "root", REQUEST_DELETE_TOPIC_IN_BROKER, "", "topic=own0")->code, 0);
     sim_run_for(f->sim, 1000);
+    EXPECT_EQ(creators_count(f->broker, CREATED_TOPIC, SLICE("writer")), 1);
     flow_stop(f);
 }

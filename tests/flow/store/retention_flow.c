@@ -140,6 +140,45 @@ TEST(retention, a_preview_counts_what_the_change_then_takes)
     flow_stop(f);
 }
 
+/* The preview's first read takes `read_ms`. */
+static void expect_slow_preview(struct flow *f, const char *attributes, int timeout_ms,
+                                int64_t read_ms, const char *part)
+{
+    char change[128];
+    snprintf(change, sizeof change, "{\"attributes\":\"%s\",\"timeoutMillis\":%d}", attributes,
+             timeout_ms);
+    settle(f);
+    flow_evict(f);
+    sim_process_delay_work(f->process, read_ms);
+    int32_t opaque = signed_begin(f->caller, NULL, REQUEST_PREVIEW_TOPIC_CHANGE, "topic=T", change);
+    sim_run_for(f->sim, read_ms / 2);
+    sim_process_delay_work(f->process, 0);
+    struct answer *reply = caller_reply(f->caller, opaque, CLEANED_MS);
+    struct slice body = reply->frame.body;
+    if (!memmem(body.p, body.n, part, strlen(part)))
+        fail_msg("no %s in %.*s", part, SLICE_ARG(body));
+    answer_free(reply);
+}
+
+TEST(retention, a_preview_on_a_slow_disk_estimates_or_says_that_it_does_not_know)
+{
+    struct flow *f = flow_start((const char *const[]){"mappedFileSizeCommitLog=65536",
+                                                      "cleanResourceInterval=1000",
+                                                      "mappedFileSizeConsumeQueue=40", NULL});
+    f->stays_warm = true;
+    flow_make_topic_with(f, "T", 1, UNTIL_CONSUMED);
+    send_large(f, "T", 0, 10);
+    commit(f, "Slow", "T", 0, 4);
+    expect_slow_preview(f, "+reserve.bytes=50000", 1000, 700, "estimated by average size");
+    expect_slow_preview(f, "+reserve.bytes=50000", 1000, 700, "\"messages\":4");
+    expect_slow_preview(f, TWO_MESSAGES, 1000, 2000, "could not finish counting");
+    flow_make_topic(f, "T", 32768); /* The count takes many iterations. */
+    sim_tune(f->sim)->turn_max_us = 5000;
+    expect_slow_preview(f, "+reserve.time=9", 1, 0, "could not count the messages that come back");
+    expect_slow_preview(f, "+reserve.time=9", 1, 0, "\"rows\":[]");
+    flow_stop(f);
+}
+
 TEST(retention, a_preview_of_a_deletion_counts_what_waits_for_the_topic)
 {
     static const char *const waits[] = {"DELAY=17", "TIMER_DELAY_SEC=600",
