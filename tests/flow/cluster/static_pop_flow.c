@@ -394,6 +394,23 @@ TEST(static_pop, a_late_message_that_the_leader_refuses_is_popped_from_the_old_s
     team_stop(team);
 }
 
+TEST(static_pop, a_refused_late_message_is_popped_after_its_old_segment_was_dropped)
+{
+    start(1);
+    EXPECT_EQ(send_delayed_body("S", "DELAY\00115\002", "long"), 0); /* 20 minutes. */
+    static_move(team, "broker-b");
+    struct rpc_request limit = {REQUEST_UPDATE_BROKER_CONFIG, .body = SLICE("maxMessageSize=3")};
+    EXPECT_EQ(static_ask(team, BROKER_B, &limit, NULL), 0);
+    join("G", "*");
+    expect_drained("G", "*", "");
+    for (int minute = 0; minute < 20; minute++) {
+        sim_run_for(world->sim, 60000);
+        join("G", "*"); /* A silent client would expire. */
+    }
+    expect_drained("G", "*", "long");
+    team_stop(team);
+}
+
 TEST(static_pop, a_broker_stops_while_it_forwards_to_a_silent_one)
 {
     start(1);
