@@ -6,25 +6,35 @@
 
 enum { PHRASE_BYTES = 96 };
 
-static long add_numbers_after(const char *output, const char *phrase)
+/* Adds the numbers that follow the phrase in the lines about one broker group. */
+static long add_numbers_after(const char *output, const char *phrase, const char *broker)
 {
     long sum = 0;
-    for (const char *at = output; (at = strstr(at, phrase)); at++)
-        sum += strtol(at + strlen(phrase), NULL, 10);
+    for (const char *at = output; (at = strstr(at, phrase)); at++) {
+        if (memmem(at, strcspn(at, "\n"), broker, strlen(broker)))
+            sum += strtol(at + strlen(phrase), NULL, 10);
+    }
     return sum;
+}
+
+static long count_at(const char *output, const char *group, const char *broker)
+{
+    long messages = 0;
+    for (const char *const *verb = NAMES("has not consumed", "skips"); *verb; verb++) {
+        char phrase[PHRASE_BYTES];
+        snprintf(phrase, sizeof phrase, "warning: group %s %s ", group, *verb);
+        messages += add_numbers_after(output, phrase, broker);
+    }
+    /* A broker that a group has not reached since the topic was created counts only the total. */
+    return messages ? messages : add_numbers_after(output, "topic delete: warning: ", broker);
 }
 
 int announcements_count(const char *output, const char *group)
 {
     if (strstr(output, "an unknown number of")) return SENDS_MAX;
     long messages = 0;
-    for (const char *const *verb = NAMES("has not consumed", "skips"); *verb; verb++) {
-        char phrase[PHRASE_BYTES];
-        snprintf(phrase, sizeof phrase, "warning: group %s %s ", group, *verb);
-        messages += add_numbers_after(output, phrase);
-    }
-    /* A deletion does not name a group that has been offline since the topic was created. */
-    if (!messages) messages = add_numbers_after(output, "topic delete: warning: ");
+    for (const char *const *broker = NAMES("broker-a", "broker-b", "broker-c"); *broker; broker++)
+        messages += count_at(output, group, *broker);
     return messages < SENDS_MAX ? (int)messages : SENDS_MAX;
 }
 

@@ -59,7 +59,7 @@ static void build_backlog(struct model *m, struct careless *c, enum slip_topic t
 }
 
 /* Runs a command until it succeeds, and sometimes once more. Returns how many messages of the
- * topic's reader its runs have announced, up to the first success. */
+ * topic's reader its runs have announced. */
 static int run_slip(struct model *m, enum slip_topic t, const char *line)
 {
     int64_t last_try_ms = sim_now_ms(m->sim) + (m->has_faults ? PATIENCE_MS : 0);
@@ -73,7 +73,14 @@ static int run_slip(struct model *m, enum slip_topic t, const char *line)
         free(output);
     }
     bool has_failed = tries > 1;
-    if (model_draw(m, 2)) has_failed |= !command_finish(command_start(m, line));
+    if (model_draw(m, 2)) {
+        bool is_done;
+        char *output = command_output(m, line, &is_done);
+        /* A fault can hide acknowledged messages from the first run. */
+        if (m->has_faults) messages += announcements_count(output, slip_topics[t].reader);
+        has_failed |= !is_done;
+        free(output);
+    }
     model_use(m, "slip", NULL);
     if (has_failed && m->has_faults) model_run_for(m, LATE_EFFECT_MS);
     return messages;
