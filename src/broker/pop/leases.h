@@ -20,6 +20,7 @@ struct lease_queue {
     int32_t queue_id;
     int64_t next;               /* -1: not known here, the group's committed offset tells */
     bool moved;                 /* a reset: `next` rules, also when more was committed */
+    bool has_unstored;          /* One of its check points may be `is_unstored`. */
     struct list points;         /* check_point in_queue, oldest first */
     size_t out;                 /* messages */
     uint32_t storing;           /* check points that are not stored yet */
@@ -42,6 +43,7 @@ struct check_point {
     char *broker;               /* NULL: ours */
     bool suspend;
     bool storing;
+    bool is_unstored;           /* Its write has failed, so only this table knows of it. */
     bool recent;                /* it was due before a start: its messages may be in the retry topic already */
     uint8_t count;
     uint32_t acked;             /* bits of messages that are out no more */

@@ -100,6 +100,7 @@ struct pop {
     size_t recent;                   /* check points that could ask for them */
     struct saver saver;
     struct buf snapshot;             /* to be written once the log is on disk so far */
+    int64_t snapshot_end;            /* The end of all appends that the snapshot knows of, written or not. */
     int64_t snapshot_log;            /* -1: none */
     int64_t stop_log;                /* where the log ended when it was stopped */
     int64_t written_log;             /* place of the log that the file tells of; -1: there is none */
@@ -221,6 +222,9 @@ void revive_due(struct pop *p);
 void revive_begin(struct pop *p, struct check_point *point);
 /* Passes the retry of the check point's first message to `take`, and returns its result; false if there is none. */
 bool revive_offer(struct pop *p, struct check_point *point, postponed_fn *take, void *ctx);
+/* Hurries the retries of the queue's check points whose write has failed. Returns whether one is not
+ * stored yet; the group's offset must not pass its message until then (invariant O12). */
+bool revive_unstored(struct pop *p, struct lease_queue *q);
 void revive_end(struct pop *p);
 /* After the store is closed. */
 void revive_free(struct pop *p);
@@ -252,6 +256,8 @@ void rebuild_end(struct pop *p);
 err_t rebuild_free(struct pop *p, bool clean) MUST_CHECK;
 /* The snapshot is to be written soon. */
 void rebuild_changed(struct pop *p);
+/* A retry was not stored. A snapshot that waits for the log may count it as stored, so it is taken again. */
+void rebuild_discard_pending(struct pop *p);
 /* Something is going on: now and then there will be a snapshot. */
 void rebuild_arm(struct pop *p);
 /* Returns whether the snapshot on disk is newer than all resets. A start that reads a reset in the

@@ -13,6 +13,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "store/replica.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -303,13 +304,15 @@ static void on_save(void *ctx)
 {
     struct pop *p = ctx;
     struct broker *b = p->broker;
+    if (store_replicate_position(b->store) < p->snapshot_end) rebuild_discard_pending(p);
     if (p->snapshot_log < 0 && is_due(p)) {
         forget_idle(p);
         p->snapshot_log = store_log_max(b->store);
+        p->snapshot_end = store_replicate_position(b->store);
         p->changed = false;
         encode(p, p->snapshot_log);
     }
-    if (p->snapshot_log >= 0 && store_log_final(b->store) >= p->snapshot_log) {
+    if (p->snapshot_log >= 0 && store_log_final(b->store) >= p->snapshot_end) {
         saver_mark(&p->saver);
         p->written_log = p->snapshot_log;
         p->snapshot_log = -1;
@@ -328,6 +331,13 @@ void rebuild_changed(struct pop *p)
 {
     p->changed = true;
     if (!p->stopped) timer_start(p->broker->tasks, &p->save, SOON_MS);
+}
+
+void rebuild_discard_pending(struct pop *p)
+{
+    if (p->snapshot_log < 0) return;
+    p->snapshot_log = -1;
+    rebuild_changed(p);
 }
 
 bool rebuild_has_saved_resets(struct order *order)

@@ -281,6 +281,7 @@ static void put_done(void *ctx, err_t e)
         r->done &= ~((uint32_t)1 << put->at);
         r->point->untold &= ~((uint32_t)1 << put->at);
         leases_unack(&r->pop->leases, r->point, put->at);
+        rebuild_discard_pending(r->pop);
         if (put->at < r->at) r->at = put->at;
         try_later(r);
     } else {
@@ -435,6 +436,19 @@ void revive_due(struct pop *p)
         if (leases_is_over(point)) pop_settle(p, point);
         else if (point->acked != leases_all(point)) revive_begin(p, point);
     }
+}
+
+bool revive_unstored(struct pop *p, struct lease_queue *q)
+{
+    q->has_unstored = false;
+    LIST_EACH(&q->points, node) {
+        struct check_point *point = LIST_OWNER(node, struct check_point, in_queue);
+        struct revival *r = point->revival;
+        if (!point->is_unstored || (point->acked == leases_all(point) && !(r && r->putting))) continue;
+        q->has_unstored = true;
+        if (r && r->refusals && r->again.armed) timer_start(p->broker->tasks, &r->again, 0);
+    }
+    return q->has_unstored;
 }
 
 /* What is being stored is answered by the store when it is closed; what waits for anything else ends here. */

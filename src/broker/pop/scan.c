@@ -125,6 +125,7 @@ static void commit(struct pop *p, const struct lease_queue *q, int64_t offset)
 /* Not stored: what went out comes back at once. */
 static void take_back(struct pop *p, struct check_point *point)
 {
+    point->is_unstored = point->queue->has_unstored = true;
     leases_expire(&p->leases, point, tasks_wall_ms(p->broker->tasks));
     pop_arm(p);
 }
@@ -364,6 +365,7 @@ static void read_queue(struct poll *poll, const struct scanned *t, struct lease_
 {
     struct read_result r;
     bool corrected = false;
+    if (rarely(q->has_unstored) && revive_unstored(poll->pop, q)) return;
     for (;;) {
         int64_t at = q->next;
         read_some(poll, t, q->queue_id, at, batch_max(poll) - (int64_t)poll->messages, &r);

@@ -728,6 +728,32 @@ TEST(pop, what_cannot_be_put_back_is_tried_later_and_later_and_at_once_when_ther
     flow_stop(f);
 }
 
+TEST(pop, a_failed_write_and_a_kill_lose_no_message)
+{
+    struct flow *f = start(NULL, 1);
+    EXPECT_EQ(flow_send(f, "T", 0, "", "a").code, RESPONSE_SUCCESS);
+    struct popped popped = pop_once(f);
+    EXPECT_EQ(pop_change(f, "G", popped.messages, 1000), RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 3000);   /* The retry topic is created. */
+    popped = pop_once(f);
+    EXPECT_EQ(pop_ack(f, "G", popped.messages), RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_send(f, "T", 0, "", "b").code, RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 20000);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    EXPECT_EQ(pop_once(f).count, 0);
+    sim_run_for(f->sim, 8000);   /* The next attempt at the retry is now seconds away. */
+    sim_fs_heal(f->disk);
+    while (flow_send(f, "T", 0, "", "c").code != RESPONSE_SUCCESS) sim_run_for(f->sim, 1);
+    pop_once(f);
+    flow_crash(f);
+    sim_run_for(f->sim, 65000);
+    int times[3] = {0};
+    while ((popped = pop_once(f)).count)
+        for (size_t i = 0; i < popped.count; i++) times[*popped.messages[i].m.body.p - 'a']++;
+    EXPECT(!times[0] && times[1] && times[2]);
+    flow_stop(f);
+}
+
 /* --- times that clients choose --- */
 
 TEST(pop, a_message_that_is_given_back_for_ten_seconds_comes_after_them_and_not_after_its_first_time)
