@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#define FORGET "cluster forget broker-a"
+
 enum { LINE_BYTES = 512, WORDS_MAX = 40, RETRY_MS = 700, TAIL_BYTES = 280 };
 
 struct command {
@@ -87,8 +89,12 @@ static bool finish(struct command *c, bool must_succeed)
     bool succeeded = c->has_ended && c->status == ADMIN_FINE;
     if (!c->has_ended || (must_succeed && !succeeded)) report_stuck(c);
     if (c->out_output) *c->out_output = must_strdup(c->output);
+    /* A replica can register with a restarted name server before it learns of its removal. */
+    bool follows_advice = !succeeded && m->has_faults && m->is_removed &&
+                          strstr(c->output, "run 'skylark admin " FORGET "'");
     free(c->output);
     free(c);
+    if (follows_advice) finish(command_start(m, FORGET " --yes"), false);
     return succeeded;
 }
 

@@ -56,7 +56,7 @@ static struct send *receive(struct consumer *c, const struct sky_message *messag
              sky_message_reconsume_times(message));
     int group = sky_message_broker(message)[strlen("broker-")] - 'a';
     struct position at = {1 + group + GROUPS * sky_message_queue_id(message),
-                          sky_message_queue_offset(message)};
+                          sky_message_queue_offset(message), group};
     struct send *s =
         history_receive(&c->model->history, c->reader, body, at, tasks_wall_ms(&c->loop->tasks));
     if (s) note_receipt(c, s, message);

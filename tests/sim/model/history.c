@@ -124,6 +124,17 @@ static void check_order(struct history *h, int reader, struct send *s, struct po
     }
 }
 
+/* A drained group has its old values until it is removed, and two groups have no common order. So
+ * the consumer compares their born times, as the manual asks. Within a group, the last value wins.
+ */
+static void note_value(struct history *h, struct send *s, struct position at)
+{
+    const struct send *last = h->last_read[s->key];
+    s->read_group = at.group;
+    bool is_outdated = last && s < last && last->read_group != at.group;
+    if (s->is_acknowledged && !is_outdated) h->last_read[s->key] = s;
+}
+
 struct send *history_receive(struct history *h, int reader, struct slice body, struct position at,
                              int64_t wall_ms)
 {
@@ -136,16 +147,15 @@ struct send *history_receive(struct history *h, int reader, struct slice body, s
     }
     if (wall_ms < s->due_wall_ms - TIMER_PRECISION_MS - 2 * h->clock_error_ms)
         ledger_fail(h->ledger, "wrong: %s received message %s early", group->name, s->id);
+    if (s->topic == TOPIC_COMPACTED) note_value(h, s, at);
     if (group->is_ordered && s->key && s->topic != TOPIC_COMPACTED) check_order(h, reader, s, at);
     return s;
 }
 
 void history_consume(struct history *h, int reader, struct send *s)
 {
-    if (s->topic == TOPIC_COMPACTED) {
-        if (s->is_acknowledged) h->last_read[s->key] = s;
-    } else if (s->is_consumed[reader] && h->forbids_repeats && !h->readers[reader].may_repeat &&
-               !(s->may_repeat >> reader & 1)) {
+    if (s->topic != TOPIC_COMPACTED && s->is_consumed[reader] && h->forbids_repeats &&
+        !h->readers[reader].may_repeat && !(s->may_repeat >> reader & 1)) {
         ledger_fail(h->ledger, "repeated: %s received message %s again, without a fault",
                     h->readers[reader].name, s->id);
     }

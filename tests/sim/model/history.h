@@ -48,6 +48,7 @@ struct reader_group {
 struct position {
     int queue; /* numbered across the groups, from 1 */
     int64_t offset;
+    int group;
 };
 
 struct send {
@@ -63,6 +64,7 @@ struct send {
     unsigned may_lose;   /* readers for which its loss was announced */
     unsigned may_repeat; /* readers that may get it again, and then out of order */
     uint64_t features;   /* that have acted on it: model_use() */
+    int read_group;      /* from which a compacted value was last received */
     bool is_consumed[READERS_MAX];
     struct position first_seen[READERS_MAX];
 };

@@ -71,11 +71,11 @@ struct model {
     bool has_faults;
     bool may_pause; /* Sends may fail or be slow even without faults. */
     bool is_sending;
-    bool is_ending;        /* No fault begins. Consumers stay online, and accept every message. */
-    bool is_drained;       /* "broker-a" */
-    bool blocks_drain;     /* "broker-a" has tiered messages, so its drain cannot end. */
-    int64_t busy_until_ms; /* Producers send faster until then. */
-    int64_t skipped_ms;    /* how far model_skip_time() has moved the wall clocks */
+    bool is_ending; /* No fault begins. Consumers stay online, and accept every message. */
+    bool is_drained, is_removed; /* "broker-a" */
+    bool blocks_drain;           /* "broker-a" has tiered messages, so its drain cannot end. */
+    int64_t busy_until_ms;       /* Producers send faster until then. */
+    int64_t skipped_ms;          /* how far model_skip_time() has moved the wall clocks */
 
     const struct fault *faults[FAULTS_MAX]; /* that this seed has */
     int fault_count;

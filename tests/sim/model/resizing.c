@@ -112,6 +112,7 @@ static void remove_group(struct model *m, void *state)
     if (!model_draw(m, 3)) cluster_switch_group(m->groups[0], true);
     model_run_for(m, RETURN_MS);
     cluster_switch_group(m->groups[0], false);
+    m->is_removed = true;
 }
 
 /* --- what the linker wraps --- */
