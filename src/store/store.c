@@ -769,7 +769,12 @@ struct taken {
 static bool complete_entry(struct store *s, struct queue_entry *e)
 {
     struct slice record;
-    if (!commit_log_find(&s->log, e->log_offset, e->size, &record)) return true;
+    /* This waits for the disk on the loop. Without the fetch, a failing disk would also raise a signal. */
+    const struct mapped_file *file = commit_log_file_of(&s->log, e->log_offset, e->size);
+    err_t failure = file ? fs_fetch(s->fs, mapped_file_from(file, e->log_offset).p, (size_t)e->size, 0) : NULL;
+    bool is_readable = err_code(failure) != ERR_IO;
+    err_drop(failure, "the entry is kept without its store time");
+    if (!is_readable || !commit_log_find(&s->log, e->log_offset, e->size, &record)) return true;
     e->store_ms = record_store_ms(record.p);
     return record_queue_offset(record.p) == e->queue_offset;
 }

@@ -116,6 +116,8 @@ class Everything:
         """Files leave the disk only now, since history in the tier would block the drain."""
         print(f"  {time.strftime('%X')} read_from_tier", flush=True)
         self.cluster.change("broker", "config", "set", "fileReservedTime", 0, "--yes")
+        # The window keeps its log files. No fault follows that could delay a repeat.
+        self.cluster.change("topic", "update", "Payments", "--attributes", "+dedup.window=30")
         tier = Tier(self.cluster)
         tier.fill_log_files()
         self.cluster.wait_for("the tier", tier.holds_the_filled_files, skylark.PATIENCE_S)

@@ -192,6 +192,20 @@ TEST(find, index_files_that_were_cut_short_are_named_and_built_again)
     store_fixture_free(f);
 }
 
+TEST(find, new_files_follow_the_old_ones_after_the_clock_was_set_back_by_a_year)
+{
+    struct store_fixture *f = begin(3);
+    fill(f, 0, 10);
+    store_fixture_close(f);
+    f->tasks.wall_ms -= INT64_C(365) * 24 * 3600 * 1000;
+    store_fixture_open(f);
+    fill(f, 10, 100);
+    store_fixture_close(f);
+    store_fixture_open(f);
+    expect_all(f, 100);
+    store_fixture_free(f);
+}
+
 TEST(find, random_stops_never_lose_a_key)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {

@@ -96,21 +96,20 @@ static void add_file(struct index *ix, struct index_file *f)
 
 static void path_of(const struct index *ix, const char *name, char out[static 1024]) { snprintf(out, 1024, "%s/%s", ix->folder, name); }
 
-/* Two files of one millisecond would have one name. */
+/* Names only order the files. If the clock has not passed the newest name, the next number is taken. */
 static void name_by_time(const struct index *ix, int64_t now_ms, char out[static INDEX_NAME_DIGITS + 1])
 {
-    for (;; now_ms++) {
-        char text[64];
-        struct tm t;
-        time_t seconds = (time_t)(now_ms / 1000);
-        localtime_r(&seconds, &t);
-        size_t n = strftime(text, sizeof text, "%Y%m%d%H%M%S", &t);
-        snprintf(text + n, sizeof text - n, "%03d", (int)(now_ms % 1000));
-        memcpy(out, text, INDEX_NAME_DIGITS);
-        out[INDEX_NAME_DIGITS] = 0;
-        const struct index_file *f = newest(ix);
-        if (!f || strcmp(out, f->path + strlen(f->path) - INDEX_NAME_DIGITS) > 0) return;
-    }
+    char text[64];
+    struct tm t;
+    time_t seconds = (time_t)(now_ms / 1000);
+    localtime_r(&seconds, &t);
+    size_t n = strftime(text, sizeof text, "%Y%m%d%H%M%S", &t);
+    snprintf(text + n, sizeof text - n, "%03d", (int)(now_ms % 1000));
+    const struct index_file *f = newest(ix);
+    const char *last = f ? f->path + strlen(f->path) - INDEX_NAME_DIGITS : "";
+    if (strncmp(text, last, INDEX_NAME_DIGITS) <= 0) snprintf(text, sizeof text, "%0*lld", INDEX_NAME_DIGITS, atoll(last) + 1);
+    memcpy(out, text, INDEX_NAME_DIGITS);
+    out[INDEX_NAME_DIGITS] = 0;
 }
 
 /* What is in it is built again from the log. */
