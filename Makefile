@@ -1,11 +1,11 @@
 # Two commands:  make run    builds a release and starts the server with its data in ./data
 #                make test   builds and runs every kind of test; the last line is 'N passed, N failed, N skipped'
 #                make cluster    etcd, two name servers and three replicas on loopback
-#                make test-full  the whole matrix: all arrangements, all SDKs, valgrind, more seeds
+#                make test-full  every suite: more arrangements, all SDKs, valgrind, more seeds
 #                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball; needs root
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make dist   the Debian packages, the tarball and the chart in build/dist, with checksums
-#                make night  the random tests for hours, with new seeds; the deep analyzer; the largest limits
+#                make night  the full run with hours of new seeds, the deep analyzer and the heavy cases
 #                make coverage   reports by module which functions and lines the tests run
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
