@@ -8,25 +8,25 @@ CLIENT_SECONDS = {"java": 310, "java4": 210, "admin": 75, "go": 50, "go-short": 
 SDK_SECONDS = {"raw+python": 270, "go": 270, "rust": 370}
 # The suites of tests/interop that only the full run has, with their cores and seconds.
 JAVA_SUITES = {
-    "both_ways_compaction": (0.7, 60),
-    "both_ways_delay": (0.6, 120),
-    "both_ways_pop": (0.6, 120),
-    "both_ways_transactions": (0.6, 120),
+    "both_ways_compaction": (0.6, 70),
+    "both_ways_delay": (0.3, 100),
+    "both_ways_pop": (0.3, 140),
+    "both_ways_transactions": (0.5, 70),
     "controller_group": (0.6, 500),
-    "convert": (0.7, 60),
-    "dedup_reuse": (0.7, 60),
-    "definitions_file": (0.7, 60),
-    "failover_mqadmin": (0.7, 60),
-    "inspection": (0.7, 60),
-    "java_cluster": (0.7, 200),
-    "lag": (0.7, 100),
-    "migration": (1, 200),
-    "mqadmin": (0.8, 130),
-    "mqadmin_cluster": (0.6, 200),
+    "convert": (0.6, 90),
+    "dedup_reuse": (0.7, 20),
+    "definitions_file": (1, 30),
+    "failover_mqadmin": (0.5, 130),
+    "inspection": (1, 20),
+    "java_cluster": (0.9, 80),
+    "lag": (0.6, 100),
+    "migration": (0.9, 300),
+    "mqadmin": (0.7, 90),
+    "mqadmin_cluster": (0.8, 30),
     "mqadmin_output": (0.5, 150),
-    "replicated_pair": (0.7, 300),
-    "static_topics": (0.7, 150),
-    "subscriptions": (0.6, 150),
+    "replicated_pair": (0.6, 160),
+    "static_topics": (0.7, 130),
+    "subscriptions": (0.5, 40),
 }
 
 
@@ -48,7 +48,7 @@ def sdk(plan, part, arrangement, **options):
     is_heavy = mode.startswith("java") or language in ("rust", "cpp")
     options.setdefault("seconds", SDK_SECONDS.get(language, 160))
     options["locks"] = [f"sdk-{language}"] if language in ("java", "node", "rust", "cpp") else []
-    options |= {"cores": 1 if is_heavy else 0.25, "needs": SDKS, "output": "sdks"}
+    options |= {"cores": 0.8 if is_heavy else 0.25, "needs": SDKS, "output": "sdks"}
     return with_clients(plan, f"{part}/{arrangement}", "sdks", arrangement, **options)
 
 
@@ -73,8 +73,8 @@ def interop(plan):
 def sdks(plan):
     arrangements = ["server:raw+python", "server:node", "server:go", "server:java"]
     if plan.is_full:
-        arrangements += ["java-broker:raw", "java-proxy:raw", "proxy:raw"]
-        arrangements += ["loops:raw+python" if plan.is_night else "loops:raw"]
+        arrangements += ["java-broker:raw", "proxy:raw"]
+        arrangements += ["java-proxy:raw", "loops:raw+python"] if plan.is_night else ["loops:raw"]
         arrangements += ["server:rust", "server:cpp", "proxy:cpp"]
     return [sdk(plan, "sdks", arrangement) for arrangement in arrangements]
 
@@ -89,17 +89,17 @@ def java(plan):
         return with_clients(plan, f"java/{script}{suffix}", script, *arguments, **cost, **common)
 
     yield suite("both_ways", 0.7, plan.pick(40, 120))
-    yield suite("classes", 1, plan.pick(15, 300), *plan.quick)
+    yield suite("classes", 0.6, plan.pick(15, 300), *plan.quick)
     groups = ["tests/client/groups", plan.plain]
     yield Job("java/groups", groups, seconds=45, needs=CLIENTS, targets=plan.programs, env=thorough)
     if plan.is_full:
         yield from (suite(script, *cost) for script, cost in JAVA_SUITES.items())
         yield suite("both_ways", 0.7, 120, "queueJournalThreshold=1", suffix="-journal")
         failovers = plan.amount("FAILOVERS", 0, 8, 200)
-        yield suite("failovers", 1, 15 * failovers, failovers)
-        yield suite("lost_replies", 1, 10 * failovers, failovers)
+        yield suite("failovers", 0.7, 8 * failovers, failovers)
+        yield suite("lost_replies", 0.8, 10 * failovers, failovers)
     for server in ["java", "java-cluster"] if thorough else plan.pick([], ["java"]):
-        yield behaviour(plan, "java", server, cores=1.5, seconds=90, needs=CLIENTS, env=thorough)
+        yield behaviour(plan, "java", server, cores=1.2, seconds=60, needs=CLIENTS, env=thorough)
 
 
 def security(plan):

@@ -125,7 +125,7 @@ def fuzz(plan):
         "fuzz/targets",
         ["tests/fuzz/run", each_s],
         cores=plan.pick(1, 1, CORES),
-        seconds=30 + 110 * each_s,
+        seconds=100 + 110 * each_s if each_s else 30,
         needs=plan.pick([], [], ["build/fuzz"]),
         targets=[] if plan.is_night else ["sanitized:fuzz_targets"],
         env=({} if plan.is_night else {"FUZZ_BUILT": plan.sanitized}) | plan.seeds,
@@ -134,7 +134,7 @@ def fuzz(plan):
 
 def ledger(plan):
     """A case with load needs more than one core, so the full run makes a job of each."""
-    options = {"cores": 1.25, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 1, 2)}}
+    options = {"cores": 1.1, "env": {"ROUNDS": plan.amount("ROUNDS", 0, 1, 2)}}
     options |= {"seconds": plan.pick(140, 200), "needs": CLIENTS + plan.pick((), RELEASES)}
     if not plan.is_full:
         yield plan.suite("ledger/run", "ledger/run", "--quick", **options)

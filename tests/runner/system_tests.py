@@ -6,7 +6,7 @@ from runner.fetches import CLIENTS, JARS, JARS_4, PROMTOOL, RELEASES, SDKS
 from runner.job import ROOT
 
 # Cores and seconds of the whole suite, where they are far from the usual ones.
-USUAL_COST = 0.4, 60
+USUAL_COST = 0.35, 40
 COSTS = {
     "cluster/etcd_trouble": (0.3, 70),
     "cluster/java_routes": (0.7, 150),
@@ -18,17 +18,17 @@ COSTS = {
     "mqtt/mqtt_store": (0.3, 150),
     "operations/console_java": (1, 20),
     "operations/memory": (0.8, 250),
-    "packaging/chart_cluster": (1, 500),
-    "packaging/debian": (1, 60),
-    "packaging/helm_rollout": (0.7, 450),
-    "packaging/image": (0.8, 400),
-    "packaging/release_interface": (0.8, 60),
+    "packaging/chart_cluster": (0.6, 180),
+    "packaging/debian": (0.5, 30),
+    "packaging/helm_rollout": (0.6, 250),
+    "packaging/image": (0.5, 250),
+    "packaging/release_interface": (0.5, 100),
     "replication/failover": (0.5, 150),
     "security/tls": (0.6, 60),
     "sending/compression": (0.8, 25),
     "storage/lost_site": (0.3, 190),
     "storage/object_store": (0.3, 160),
-    "storage/small_disk": (0.7, 130),
+    "storage/small_disk": (1, 40),
     "storage/tier": (0.4, 210),
     "store/java_store": (1, 170),
 }
