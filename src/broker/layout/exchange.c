@@ -149,6 +149,7 @@ static void accept_newest(struct layouts *layouts, struct ordered_topic *t)
     int64_t until_ms = tasks_wall_ms(b->tasks) + saved->due_pause_ms;
     bool pauses = saved->due_pause_ms && (saved->had_messages || t->peers_had_messages);
     if (pauses && until_ms > saved->pause_until_ms) saved->pause_until_ms = until_ms;
+    if (pauses) ordered_pause(layouts, t, saved->due_pause_ms);
     saved->due_pause_ms = 0;
     saved->accepted = saved->newest;
     cuts_clamp(b, saved); /* A failed write may have taken messages back. */

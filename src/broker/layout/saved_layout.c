@@ -23,6 +23,7 @@ static const struct bean_field topic_rows[] = {
     {"duePauseMillis", offsetof(struct saved_layout, due_pause_ms), &bean_i64},
     {"hadMessages", offsetof(struct saved_layout, had_messages), &bean_bool, NULL, true},
     {"newest", offsetof(struct saved_layout, newest), &bean_part, &topic_layout_bean},
+    {"pauseLeftMillis", offsetof(struct saved_layout, pause_left_ms), &bean_i64},
     {"pauseUntil", offsetof(struct saved_layout, pause_until_ms), &bean_i64},
     {"pinned", offsetof(struct saved_layout, is_pinned), &bean_bool, NULL, true},
     {"topic", offsetof(struct saved_layout, topic), &bean_text},

@@ -18,11 +18,10 @@ bool layout_is_accepting(const struct broker *b, struct slice topic)
     return !t || ordered_is_accepting(t);
 }
 
-static int64_t pause_left_ms(const struct broker *b, const struct saved_layout *saved)
+static int64_t pause_left_ms(const struct broker *b, const struct ordered_topic *t)
 {
-    int64_t left_ms = saved->pause_until_ms ? saved->pause_until_ms - tasks_wall_ms(b->tasks) : 0;
-    if (left_ms > LAYOUT_PAUSE_MAX_MS) left_ms = 0; /* The clock was set back. */
-    return left_ms > saved->due_pause_ms ? left_ms : saved->due_pause_ms;
+    int64_t left_ms = t->pause_end_ms ? t->pause_end_ms - tasks_mono_ms(b->tasks) : 0;
+    return left_ms > t->saved.due_pause_ms ? left_ms : t->saved.due_pause_ms;
 }
 
 static err_t refuse_route(enum err_code code, struct slice topic)
@@ -41,7 +40,7 @@ static bool has_queue(const struct broker *b, const struct ordered_topic *t, int
 static err_t check_unversioned(const struct broker *b, struct ordered_topic *t, int32_t queue_id)
 {
     t->unversioned_until_ms = tasks_mono_ms(b->tasks) + UNVERSIONED_MEMORY_MS;
-    int64_t left_ms = pause_left_ms(b, &t->saved);
+    int64_t left_ms = pause_left_ms(b, t);
     /* After a change without a pause, producers keep their old route for a while. */
     if (!left_ms && t->saved.newest.pause_ms && !has_queue(b, t, queue_id))
         return refuse_route(ERR_NOT_AVAILABLE, t->saved.topic);
@@ -117,7 +116,7 @@ struct layout_status layout_describe(const struct broker *b, struct slice topic,
     if (!t) return status;
     status.layout = &t->saved.newest;
     status.has_unversioned_senders = tasks_mono_ms(b->tasks) < t->unversioned_until_ms;
-    status.pause_left_ms = pause_left_ms(b, &t->saved);
+    status.pause_left_ms = pause_left_ms(b, t);
     status.open_cuts = cuts_count_open(t->saved.cuts);
     for (size_t i = 0; i < status.layout->groups.count; i++) {
         struct slice group = status.layout->groups.items[i].name;

@@ -12,6 +12,7 @@ struct ordered_topic {
     struct saved_layout saved;
     struct arena memory; /* Of `saved`. */
     int64_t saving_version, durable_version;
+    int64_t pause_end_ms;         /* monotonic */
     int64_t unversioned_until_ms; /* Until then, senders without a version count as seen. */
 
     /* From the cut until the newest version is accepted: */
@@ -31,7 +32,8 @@ struct layouts {
     struct saver_waiter saving;
     int64_t save_retry_ms;
     struct links links;
-    struct timer step;
+    struct timer step, save_pauses;
+    int64_t pauses_end_ms;  /* The latest of all topics. */
     int64_t local_pause_ms; /* Set while a resize changes the table of an unmanaged broker. */
     bool is_open, is_saving, is_stopped;
 };
@@ -57,6 +59,9 @@ static inline bool ordered_is_accepting(const struct ordered_topic *t)
 /* Adds or replaces a topic with a copy of `saved`, which may borrow from the old one, and has it
  * saved. */
 struct ordered_topic *ordered_put(struct layouts *layouts, const struct saved_layout *saved);
+
+/* Refuses sends without a version for at least this time from now on (LY6). */
+void ordered_pause(struct layouts *layouts, struct ordered_topic *t, int64_t ms);
 
 /* --- cuts.c --- */
 

@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+enum { SAVE_PAUSES_MS = 1000 };
+
 /* A start finds the first layout of a managed topic in its definition. */
 static bool needs_saving(const struct saved_layout *saved)
 {
@@ -61,17 +63,42 @@ void layout_forget(struct broker *b, struct slice topic)
     ordered_free(t);
 }
 
+/* --- pauses --- */
+
+/* The next leader's clock may differ, so the file has the time that is left. */
+static void save_pauses(void *ctx)
+{
+    struct layouts *layouts = ctx;
+    saver_mark(&layouts->saver);
+    if (tasks_mono_ms(layouts->broker->tasks) < layouts->pauses_end_ms)
+        timer_start(layouts->broker->tasks, &layouts->save_pauses, SAVE_PAUSES_MS);
+}
+
+void ordered_pause(struct layouts *layouts, struct ordered_topic *t, int64_t ms)
+{
+    struct tasks *tasks = layouts->broker->tasks;
+    if (ms <= 0 || ms > LAYOUT_PAUSE_MAX_MS) return; /* Longer: the clock was set back. */
+    int64_t end_ms = tasks_mono_ms(tasks) + ms;
+    if (end_ms > t->pause_end_ms) t->pause_end_ms = end_ms;
+    if (end_ms > layouts->pauses_end_ms) layouts->pauses_end_ms = end_ms;
+    if (!layouts->save_pauses.armed && !layouts->is_stopped)
+        timer_start(tasks, &layouts->save_pauses, SAVE_PAUSES_MS);
+}
+
 /* --- the file --- */
 
 static void encode_file(void *ctx, struct buf *out)
 {
     const struct layouts *layouts = ctx;
+    int64_t now_ms = tasks_mono_ms(layouts->broker->tasks);
     struct arena arena = SPEC_ARENA;
     struct saved_layouts file = {0};
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&layouts->topics, &at));) {
         const struct ordered_topic *t = entry->value;
-        if (needs_saving(&t->saved)) *SPEC_LIST_ADD(&arena, file.topics) = t->saved;
+        struct saved_layout saved = t->saved;
+        saved.pause_left_ms = t->pause_end_ms > now_ms ? t->pause_end_ms - now_ms : 0;
+        if (needs_saving(&saved)) *SPEC_LIST_ADD(&arena, file.topics) = saved;
     }
     bean_encode(&saved_layouts_bean, &file, JSON_RAW, out);
     arena_done(&arena);
@@ -99,6 +126,8 @@ static bool resume_topics(struct layouts *layouts)
     for (size_t at = 0; (entry = map_next(&layouts->topics, &at));) {
         struct ordered_topic *t = entry->value;
         has_moved |= cuts_clamp(b, &t->saved);
+        ordered_pause(layouts, t, t->saved.pause_left_ms);
+        ordered_pause(layouts, t, t->saved.pause_until_ms - tasks_wall_ms(b->tasks));
         t->durable_version = t->saved.accepted.version;
         if (!ordered_is_accepting(t)) exchange_start(layouts, t);
     }
@@ -114,6 +143,7 @@ static err_t open_layouts(struct broker *b)
     list_init(&layouts->waiters);
     links_init(&layouts->links, b->options.loop, b->options.client_tls);
     timer_init(&layouts->step, exchange_step, layouts);
+    timer_init(&layouts->save_pauses, save_pauses, layouts);
     err_t e = saved_table_open(&layouts->saver, &format, layouts, b->config_directory,
                                b->options.fs, b->tasks, NULL);
     if (e) return err_in(e, "load the layouts of ordered topics");
@@ -130,6 +160,7 @@ static void stop_layouts(struct broker *b)
     struct layouts *layouts = feature_layouts(b);
     layouts->is_stopped = true;
     timer_stop(b->tasks, &layouts->step);
+    timer_stop(b->tasks, &layouts->save_pauses);
     links_done(&layouts->links);
     saver_run_waiters(&layouts->waiters, NULL);
 }

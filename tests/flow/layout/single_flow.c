@@ -93,6 +93,26 @@ TEST(layout, the_pause_stops_only_sends_without_a_version_and_survives_a_restart
     flow_stop(f);
 }
 
+TEST(layout, a_wrong_clock_does_not_shorten_the_pause)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct flow *f = start_with_topic(NULL);
+        EXPECT_EQ(send_under(f, 0, 0), 0);
+        sim_process_set_clock(f->process, -60000);
+        EXPECT_EQ(resize_to(f, "{'pauseMillis':9000,'queues':{'a':6}}"), 0);
+        sim_run_for(f->sim, 4500);
+        sim_process_set_clock(f->process, 0);
+        if (restarts) flow_crash(f);
+        sim_run_for(f->sim, 3500);
+        EXPECT_EQ(send_under(f, 0, 0), PAUSED);
+        sim_run_for(f->sim, 3000);
+        EXPECT_EQ(send_under(f, 0, 0), 0);
+        flow_crash(f);
+        EXPECT_EQ(send_under(f, 0, 0), 0);
+        flow_stop(f);
+    }
+}
+
 TEST(layout, a_cut_counts_unsynced_messages_and_is_saved_before_the_new_version_is_accepted)
 {
     struct flow *f = start_with_topic("flushDiskType=SYNC_FLUSH");
