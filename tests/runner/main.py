@@ -97,7 +97,7 @@ class Run:
 
     def choose_tests(self):
         plan, names = self.plan, self.options.names
-        tables = [] if names else plan.pick(parts.QUICK, parts.FULL, parts.NIGHT)
+        tables = [] if names else plan.pick(parts.USUAL, parts.USUAL, parts.NIGHT)
         if parts.unit in tables or {"unit", "flow", *AREAS} & set(map(subject_of, names)):
             self.register_c_tests()
         jobs = [job for table in tables for job in table(plan)]

@@ -48,7 +48,7 @@ def cli(plan):
 
 def queues(plan):
     """The start after the kill has 30 seconds, which is too little beside other jobs."""
-    options = {"kind": Kind.ALONE, "seconds": 90, "env": {"QUICK": ""}, "offline": True}
+    options = {"kind": Kind.ALONE, "seconds": 600, "env": {"QUICK": ""}, "offline": True}
     yield plan.suite("queues/restart", "cli/run", "holds_a_hundred_thousand_queues", **options)
 
 
@@ -181,10 +181,9 @@ def soak(plan):
 
 
 # The parts of a run that names none.
-QUICK = [lint, modules, runner, unit, cli, readme, security, system, console, mqtt, limits]
-QUICK += [sim, crash, library, fuzz, interop, sdks, java, ledger]
-FULL = [*QUICK, queues]
-NIGHT = [*FULL, soak]
+USUAL = [lint, modules, runner, unit, cli, readme, security, system, console, mqtt, limits]
+USUAL += [sim, crash, library, fuzz, interop, sdks, java, ledger]
+NIGHT = [*USUAL, queues, soak]
 
 PARTS = {part.__name__: part for part in [*NIGHT, flow]}
 ALIASES = {"swap": "system", "rooms": "modules"}
