@@ -74,11 +74,14 @@ struct admin_failures job_shown_failures(struct job *j)
 
 static void fail_left_out(struct job *j)
 {
-    struct slice text = SLICE("it is down, so nothing was changed there; when it is back, run the "
-                              "command for that broker");
     for (size_t i = 0; i < j->left_out.list.count; i++) {
-        struct admin_failure failure = {j->left_out.list.items[i].broker, text, true};
-        admin_note_once(j->admin, failure, &j->failures);
+        struct admin_broker group = j->left_out.list.items[i].broker;
+        struct slice text = job_text(j,
+                                     "it is down, so nothing was changed there; when it is back, "
+                                     "run the command for that broker; if it is gone for good, "
+                                     "run 'skylark admin cluster forget %.*s'",
+                                     SLICE_ARG(group.name));
+        admin_note_once(j->admin, (struct admin_failure){group, text, true}, &j->failures);
     }
 }
 
