@@ -83,6 +83,33 @@ err_t advertiser_check_value(struct slice key, struct slice value)
                    SLICE_ARG(key), SLICE_ARG(value));
 }
 
+static bool is_advertised_host(const struct broker *b, struct slice host)
+{
+    struct addr ip;
+    if (!parse_ip(host, &ip))
+        return host.n && slice_eq(host, slice_text(b->options.advertised_host));
+    ip.port = b->advertised.port;
+    return !b->options.advertised_host && addr_eq(&ip, &b->advertised);
+}
+
+static bool is_number(struct slice value, int64_t expected)
+{
+    int64_t number;
+    return slice_to_i64(value, &number) && number == expected;
+}
+
+bool advertiser_would_change(const struct broker *b, struct slice key, struct slice value)
+{
+    const struct config_broker *cfg = &b->cfg->broker;
+    value = slice_trim(value);
+    if (slice_eq(key, SLICE("listenPort"))) return !is_number(value, cfg->listen_port);
+    if (slice_eq(key, SLICE("haListenPort"))) return !is_number(value, b->cfg->store.ha_port);
+    bool is_first = slice_eq(key, SLICE("brokerIP1"));
+    if (!is_first && !slice_eq(key, SLICE("brokerIP2"))) return false;
+    struct slice current = slice_text(is_first ? cfg->ip1 : cfg->ip2);
+    return !slice_eq(value, current) && (current.n || !is_advertised_host(b, value));
+}
+
 static void set_ip(struct broker *b, struct addr ip)
 {
     ip.port = b->advertised.port;

@@ -22,6 +22,9 @@ void broker_addresses(const struct broker *b, char address[static BROKER_ADDRESS
 /* Checks the value that a request gives to a key; only brokerIP1 and brokerIP2 can fail.
  * Errors: CONFIG. */
 err_t advertiser_check_value(struct slice key, struct slice value) MUST_CHECK;
+/* Returns whether giving the key this value would change one of broker_addresses(). */
+bool advertiser_would_change(const struct broker *b, struct slice key, struct slice value);
+
 /* Follows a changed brokerIP1. The caller then registers with the name servers. */
 void advertiser_follow_host(struct advertiser *a);
 /* Follows a changed listenPort. The caller then registers with the name servers. */

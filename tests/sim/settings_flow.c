@@ -96,6 +96,20 @@ TEST(settings, a_leader_that_is_given_its_own_address_keeps_leading)
     scenario_finish(&s);
 }
 
+TEST(settings, a_leader_refuses_an_address_that_its_group_would_not_learn)
+{
+    static const char *const keys[] = {"brokerIP1=10.9.9.9", "brokerIP2=mq2", "listenPort=32001",
+                                       "haListenPort=32002"};
+    struct scenario s = scenario_start(2, 2);
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        EXPECT(set_key(&s, s.leader, keys[i]) > 0);
+    char same[48];
+    snprintf(same, sizeof same, "brokerIP2=\nlistenPort=%d", s.leader->config.broker.listen_port);
+    EXPECT_EQ(set_key(&s, s.leader, same), 0);
+    scenario_send(&s, 3);
+    scenario_finish(&s);
+}
+
 TEST(settings, a_key_reaches_replicas_whose_disks_are_nearly_full)
 {
     struct scenario s = scenario_start(3, 2);

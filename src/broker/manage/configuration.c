@@ -65,6 +65,10 @@ static err_t check_message_size(const struct broker *b, struct slice value)
 static err_t check_value(const struct broker *b, struct slice key, struct slice value)
 {
     if (slice_eq(key, SLICE("maxMessageSize"))) return check_message_size(b, value);
+    /* The other replicas, and this one in its next role, keep the addresses from its start. */
+    if (b->options.role && advertiser_would_change(b, key, value))
+        return err_new(ERR_CONFIG, "%.*s of a replica in a failover group cannot be changed at run "
+                       "time: edit the configuration file and restart", SLICE_ARG(key));
     return advertiser_check_value(key, value);
 }
 
