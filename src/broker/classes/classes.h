@@ -96,6 +96,11 @@ uint64_t classes_sender_class(struct broker *b, const struct class_request *requ
  * NULL if the group has several classes and the sender could be in more than one. */
 struct slice classes_resolve(struct broker *b, const struct class_request *request);
 
+/* Does the same for the commit of `offset`. The sender's host alone names a class only for offsets
+ * that this class has reached. */
+struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
+                                    int64_t offset);
+
 /* Returns the error for a request that classes_resolve() could not resolve. */
 err_t classes_unknown_sender(struct slice group) MUST_CHECK;
 

@@ -103,6 +103,21 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
     return (struct slice){NULL, 0};
 }
 
+/* While the sender's main connection is closed, find_by_host() finds only its neighbors. */
+struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
+                                    int64_t offset)
+{
+    struct slice stored_as = classes_resolve(b, request);
+    if (!stored_as.p || rpc_conn_tag(request->conn) != PORT_FAST) return stored_as;
+    if (members_find(&b->members, request->conn, request->group)) return stored_as;
+    const struct queue_offsets *known =
+        offsets_of_queue(b->offsets, request->filter.topic, stored_as, request->queue_id);
+    if (known && (offset <= known->pulled || offset <= known->committed)) return stored_as;
+    struct class_request without_host = *request;
+    without_host.conn = NULL;
+    return classes_resolve(b, &without_host);
+}
+
 err_t classes_unknown_sender(struct slice group)
 {
     return err_new(ERR_SUBSCRIPTION_MISSING,

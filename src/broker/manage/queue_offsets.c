@@ -195,7 +195,7 @@ void handle_update_offset(struct broker *b, struct call *call)
     struct class_request sender = {
         call->conn, h.consumer_group, h.client_id, {.topic = h.topic}, h.queue_id,
     };
-    struct slice stored_as = classes_resolve(b, &sender);
+    struct slice stored_as = classes_resolve_commit(b, &sender, h.commit_offset);
     const char *remark = "the offset is ignored: it is that of the client's former subscription";
     if (!stored_as.p) remark = commit_without_class(b, call, &h);
     else if (classes_rewind_offset(b, &sender, h.commit_offset, false) < 0)

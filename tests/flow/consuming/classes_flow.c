@@ -1030,6 +1030,10 @@ TEST(classes, a_commit_on_the_vip_channel_counts_for_the_only_class_on_its_host)
     classes_send(f, "A", 0, "x0");
     classes_send(f, "A", 0, "y1");
     classes_send(f, "A", 0, "y2");
+    struct pull_header pull = {
+        .consumer_group = SLICE("G"), .topic = SLICE("A"), .max_msg_nums = 32};
+    EXPECT_EQ(consumer_request(&near, REQUEST_PULL_MESSAGE, &pull_kind, &pull, NULL),
+              RESPONSE_SUCCESS);
     EXPECT_EQ(commit_on_vip_channel(f, 2), RESPONSE_SUCCESS);
     struct class_consumer neighbor = consumer_join(f, "neighbor", "A:x");
     commit_on_vip_channel(f, 3); /* It could be from either class, and is ignored. */
@@ -1039,5 +1043,22 @@ TEST(classes, a_commit_on_the_vip_channel_counts_for_the_only_class_on_its_host)
     assert_string_equal(consumer_poll(&near), "y2");
     consumer_leave(&far);
     consumer_leave(&near);
+    flow_stop(f);
+}
+
+TEST(classes, a_vip_commit_of_a_client_without_its_main_connection_skips_nothing_of_its_neighbor)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer sender = consumer_join(f, "sender", "A:x");
+    struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
+    consumer_poll(&neighbor);
+    classes_send(f, "A", 0, "y0");
+    classes_send(f, "A", 0, "x1");
+    assert_string_equal(consumer_poll(&sender), "x1");
+    consumer_leave(&sender);
+    EXPECT_EQ(commit_on_vip_channel(f, 2), RESPONSE_SUCCESS);
+    neighbor.offsets[0][0] = -1;
+    assert_string_equal(consumer_poll(&neighbor), "y0");
+    consumer_leave(&neighbor);
     flow_stop(f);
 }
