@@ -50,6 +50,14 @@ void topic_peers_visit_all(struct broker *b, struct topic_peers_visitor visitor)
                               visit);
 }
 
+void topic_peers_visit_known(struct broker *b, struct topic_peers_visitor visitor)
+{
+    struct visit *visit = begin_visit(b, visitor);
+    if (!visit) return;
+    name_servers_list_known_brokers(broker_name_servers(b), b->cfg->broker.forward_timeout_ms,
+                                    on_route, visit);
+}
+
 void topic_peers_visit(struct broker *b, struct slice topic, struct topic_peers_visitor visitor)
 {
     struct visit *visit = begin_visit(b, visitor);

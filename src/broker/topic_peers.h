@@ -22,4 +22,7 @@ void topic_peers_visit(struct broker *b, struct slice topic, struct topic_peers_
 /* Does the same for all other broker groups, whichever topics they have. */
 void topic_peers_visit_all(struct broker *b, struct topic_peers_visitor visitor);
 
+/* Also visits the groups that are down and not forgotten. A name may repeat. */
+void topic_peers_visit_known(struct broker *b, struct topic_peers_visitor visitor);
+
 #endif

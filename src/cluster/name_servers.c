@@ -229,6 +229,12 @@ static err_t decode_view(struct lookup *lookup, const struct frame *reply,
         return bean_decode(&topic_list_bean, body, arena, "topic list", &view->list);
     struct cluster_info info = {0};
     err_t e = bean_decode(&cluster_info_bean, body, arena, "cluster info", &info);
+    for (size_t i = 0; !e && i < info.absent.count; i++) {
+        struct route_broker *group =
+            arena_list_add(arena, (void **)&info.brokers.items, &info.brokers.count, sizeof *group);
+        if (!group) return err_new(ERR_BODY, "the cluster info is too large");
+        *group = info.absent.items[i];
+    }
     view->route.brokers.items = info.brokers.items;
     view->route.brokers.count = info.brokers.count;
     return e;
@@ -315,6 +321,16 @@ void name_servers_list_brokers(struct name_servers *servers, int64_t timeout_ms,
                                cluster_view_fn *done, void *ctx)
 {
     struct rpc_request request = {REQUEST_GET_BROKER_CLUSTER_INFO, .timeout_ms = timeout_ms};
+    start_lookup(servers, request, done, ctx);
+}
+
+void name_servers_list_known_brokers(struct name_servers *servers, int64_t timeout_ms,
+                                     cluster_view_fn *done, void *ctx)
+{
+    struct cluster_info_header header = {.with_absent = true};
+    header_set(&header, cluster_info, with_absent);
+    struct rpc_request request = {REQUEST_GET_BROKER_CLUSTER_INFO, &cluster_info_kind, &header,
+                                  .timeout_ms = timeout_ms};
     start_lookup(servers, request, done, ctx);
 }
 

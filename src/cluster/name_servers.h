@@ -43,6 +43,9 @@ void name_servers_find_route(struct name_servers *servers, struct slice topic, i
 /* Lists the broker groups of all cluster names. */
 void name_servers_list_brokers(struct name_servers *servers, int64_t timeout_ms,
                                cluster_view_fn *done, void *ctx);
+/* Also lists the groups that a name server remembers although they are down. A name may repeat. */
+void name_servers_list_known_brokers(struct name_servers *servers, int64_t timeout_ms,
+                                     cluster_view_fn *done, void *ctx);
 /* Lists the topics of the brokers with this cluster name. */
 void name_servers_list_topics(struct name_servers *servers, struct slice cluster,
                               int64_t timeout_ms, cluster_view_fn *done, void *ctx);

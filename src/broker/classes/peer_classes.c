@@ -4,6 +4,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "broker/cluster_client.h"
+#include "broker/definitions/definitions.h"
 #include "broker/topic_peers.h"
 #include "codec/remoting/requests.h"
 
@@ -18,6 +19,13 @@ struct survey {
     size_t pending;
     struct missed_class missed[CLASS_SLOTS];
     size_t missed_count;
+    struct map peers;  /* broker name -> struct surveyed_peer */
+    bool needs_routes; /* A peer cannot learn a class, which matters if it has the topic. */
+};
+
+struct surveyed_peer {
+    struct survey *survey;
+    bool cannot_learn;
 };
 
 static struct class_group *find_group(const struct survey *survey)
@@ -103,24 +111,70 @@ static bool is_wanted(const struct class_group *group, const struct missed_class
     return false;
 }
 
+static bool lists_class(const struct class_list *list, const struct subscription_class *class)
+{
+    for (size_t i = 0; i < list->classes.count; i++) {
+        if (subscription_id_parse(list->classes.items[i].id) == class->set->id) return true;
+    }
+    return false;
+}
+
+/* A broker learns a class after a consumer has reached it, and if it has room. Otherwise a class
+ * that it lacks is about to be created there, or has ended there. */
+static bool cannot_learn(const struct class_group *group, const struct class_list *list)
+{
+    if (list->classes.count && (int64_t)list->classes.count < list->limit) return false;
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        if (class->gone && !class->retired && !lists_class(list, class)) return true;
+    }
+    return false;
+}
+
+static void on_topic_peer(void *ctx, struct slice broker_name)
+{
+    const struct survey *survey = ctx;
+    const struct surveyed_peer *peer = map_get(&survey->peers, broker_name);
+    const struct class_group *group = find_group(survey);
+    if (group && peer && peer->cannot_learn) keep_all(survey, group);
+}
+
+static void finish_step(void *ctx, bool has_succeeded);
+
+static void check_routes(struct survey *survey, const struct class_group *group)
+{
+    struct topic_peers_visitor visitor = {on_topic_peer, finish_step, survey};
+    survey->needs_routes = false;
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        if (!class->gone || class->retired) continue;
+        survey->pending += class->set->count;
+        for (size_t k = 0; k < class->set->count; k++)
+            topic_peers_visit(survey->table->broker, class->set->filters[k].topic, visitor);
+    }
+}
+
 static void finish_step(void *ctx, bool has_succeeded)
 {
     struct survey *survey = ctx;
-    (void)has_succeeded; /* The next survey asks again in any case. */
-    if (--survey->pending) return;
     struct class_group *group = find_group(survey);
+    if (group && !has_succeeded) keep_all(survey, group);
+    if (group && survey->pending == 1 && survey->needs_routes) check_routes(survey, group);
+    if (--survey->pending) return;
     for (size_t i = 0; i < survey->missed_count; i++) {
         const struct missed_class *missed = &survey->missed[i];
         if (group && is_wanted(group, missed)) class_create_gone(group, missed);
         free(missed->set);
     }
+    map_done_with(&survey->peers, free);
     free(survey->group);
     free(survey);
 }
 
 static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct survey *survey = ctx;
+    struct surveyed_peer *peer = ctx;
+    struct survey *survey = peer->survey;
     const struct class_group *group = find_group(survey);
     struct arena arena = ARENA_EMPTY;
     struct class_list list = {0};
@@ -133,8 +187,11 @@ static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
         if (!class && report->gone) e = note_missed(survey, report);
     }
     /* A broker learns classes only from its peers, and after a consumer has reached it. */
-    if (group && list.classes.count < class_group_size(group) && (e || !has_living_class(group)))
+    if (group && list.classes.count < class_group_size(group) && !has_living_class(group))
         keep_all(survey, group);
+    if (group && !e && reply->frame->code != RESPONSE_REQUEST_CODE_NOT_SUPPORTED)
+        peer->cannot_learn = cannot_learn(group, &list);
+    survey->needs_routes |= peer->cannot_learn;
     arena_done(&arena);
     finish_step(survey, !e);
     err_drop(e, "the next survey asks the broker again");
@@ -146,13 +203,18 @@ static void ask_peer(void *ctx, struct slice broker_name)
 {
     struct survey *survey = ctx;
     struct get_classes_header header = {.consumer_group = slice_text(survey->group)};
+    bool is_self = slice_eq(broker_name, slice_text(survey->table->broker->cfg->broker.name));
+    if (is_self || map_get(&survey->peers, broker_name)) return;
+    struct surveyed_peer *peer = must_alloc(sizeof *peer);
+    *peer = (struct surveyed_peer){.survey = survey};
+    map_put(&survey->peers, broker_name, peer);
     survey->pending++;
     broker_ask_sibling(survey->table->broker, broker_name,
                        &(struct rpc_request){.code = REQUEST_GET_SUBSCRIPTION_CLASSES,
                                              .kind = &get_classes_kind,
                                              .header = &header,
                                              .done = on_classes,
-                                             .ctx = survey});
+                                             .ctx = peer});
 }
 
 void peer_classes_continue(struct class_group *group)
@@ -166,5 +228,6 @@ void peer_classes_continue(struct class_group *group)
                               .group = must_strdup(group->name),
                               .began_ms = tasks_wall_ms(b->tasks),
                               .pending = 1};
-    topic_peers_visit_all(b, (struct topic_peers_visitor){ask_peer, finish_step, survey});
+    definitions_each_member(b, ask_peer, survey);
+    topic_peers_visit_known(b, (struct topic_peers_visitor){ask_peer, finish_step, survey});
 }

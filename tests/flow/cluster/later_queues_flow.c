@@ -540,7 +540,7 @@ static void run_with_stable_class(struct team *t, int seconds)
     }
 }
 
-static void run_canary_without_b(struct team *t)
+static void run_canary_while_b_is_down(struct team *t)
 {
     team_admin(t, "group update G --consistency isolate --heir oldest", ADMIN_FINE, "");
     world_stop_broker(t->world, B);
@@ -549,6 +549,11 @@ static void run_canary_without_b(struct team *t)
     team_leave(t, 1);
     run_with_stable_class(t, 20);
     world_start_broker(t->world, B);
+}
+
+static void run_canary_without_b(struct team *t)
+{
+    run_canary_while_b_is_down(t);
     world_topic_at(t->world, B, "L", 1, "");
     send_backlog(t, B, 0);
 }
@@ -658,6 +663,42 @@ TEST(missed_canary, the_class_waits_while_the_brokers_cannot_reach_each_other)
     run_with_stable_class(t, 30);
     EXPECT_EQ(count_inherited(t), SENT);
     team_stop(t);
+}
+
+TEST(missed_canary, the_class_waits_for_a_broker_that_is_down_until_it_is_forgotten)
+{
+    for (int returns = 0; returns < 2; returns++) {
+        struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+        world_topic_at(t->world, A, "L", 1, "");
+        run_canary_without_b(t);
+        world_stop_broker(t->world, B);
+        run_with_stable_class(t, 200);
+        EXPECT_EQ(list_classes(t, A).classes.count, 2);
+        if (returns)
+            world_start_broker(t->world, B);
+        else
+            team_admin(t, "cluster forget broker-b --yes", ADMIN_FINE, "");
+        run_with_stable_class(t, 150);
+        if (returns) EXPECT_EQ(count_inherited(t), SENT);
+        EXPECT_EQ(list_classes(t, A).classes.count, 1);
+        team_stop(t);
+    }
+}
+
+TEST(missed_canary, the_class_waits_for_a_broker_without_consumers_only_if_it_has_the_topic)
+{
+    for (int has_topic = 0; has_topic < 2; has_topic++) {
+        struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+        world_topic_at(t->world, A, "L", 1, "");
+        run_canary_while_b_is_down(t);
+        if (has_topic) world_topic_at(t->world, B, "L", 1, "");
+        if (has_topic) send_backlog(t, B, 0);
+        sim_run_for(t->world->sim, 100000); /* The stable consumer stays connected to A alone. */
+        EXPECT_EQ(list_classes(t, A).classes.count, 1 + has_topic);
+        run_with_stable_class(t, 30);
+        if (has_topic) EXPECT_EQ(count_inherited(t), SENT);
+        team_stop(t);
+    }
 }
 
 static void expect_no_offset(struct team *t, int32_t java_version, int32_t code)
