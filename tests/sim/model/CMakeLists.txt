@@ -1,10 +1,12 @@
 add_executable(skylark_sim catalog.c commands.c course.c coverage.c fault_schedule.c faults.c
-  history.c library.c main.c model.c seed_runner.c)
+  history.c library.c main.c model.c seed_runner.c selection.c)
 set_target_properties(skylark_sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_link_libraries(skylark_sim PRIVATE group_proxy client admin)
 target_link_options(skylark_sim PRIVATE -Wl,--wrap=process_id)
 add_test(NAME skylark_sim COMMAND skylark_sim smoke)
 add_test(NAME skylark_sim_without_faults COMMAND skylark_sim resizing 8)
+add_test(NAME skylark_sim_arguments
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/arguments_test.sh $<TARGET_FILE:skylark_sim>)
 
 # sim_workload(FILE... [USES library...] [WRAPS function...])
 function(sim_workload)

@@ -1,6 +1,6 @@
 /* cluster.c: the failover groups and the topics that the other workloads share. */
 #include "sim/failover_world.h"
-#include "sim/model/model.h"
+#include "sim/model/selection.h"
 
 enum { IDLE_MS = 5000 };
 
@@ -38,8 +38,8 @@ struct replica_group *cluster_any_group(struct model *m)
     return chosen;
 }
 
-/* A seed has each of these with a chance of one in four. None may change what the clients get. */
-static const char *const unusual_settings[] = {
+/* A seed has each setting with a chance of one in four. None may change what the clients get. */
+const char *const cluster_choices[] = {
     "queueJournalThreshold=1",
     "flushConsumeQueueThoroughInterval=5000",
     "flushConsumerOffsetInterval=300",
@@ -50,13 +50,18 @@ static const char *const unusual_settings[] = {
     "popFromRetryProbability=90",
     "maxTransferCountOnMessageInMemory=2",
     "reviveQueueNum=2",
+    "small-windows",
+    "distant-machines",
+    "slow-workers",
+    "async-flush",
+    NULL,
 };
 
 static void choose_settings(struct model *m)
 {
     struct sim_options *network = sim_tune(m->sim);
-    for (size_t i = 0; i < sizeof unusual_settings / sizeof *unusual_settings; i++)
-        if (model_chooses(m, unusual_settings[i], 25)) model_set(m, "%s", unusual_settings[i]);
+    for (const char *const *name = cluster_choices; *name; name++)
+        if (strchr(*name, '=') && model_chooses(m, *name, 25)) model_set(m, "%s", *name);
     if (model_chooses(m, "small-windows", 25)) network->window_max_bytes = 8192;
     if (model_chooses(m, "distant-machines", 25)) network->delay_max_us = 8000;
     if (model_chooses(m, "slow-workers", 25)) network->work_max_us = 20000;

@@ -1,5 +1,6 @@
 /* main.c: the command line of the simulation. Each check prints "ok   NAME" or "FAIL NAME". */
 #include "sim/model/seed_runner.h"
+#include "sim/model/selection.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -8,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-enum { PLANTED_SEEDS = 500, REPEATED_SEEDS = 3, NIGHT_FACTOR = 20 };
+enum { PLANTED_SEEDS = 500, REPEATED_SEEDS = 3, NIGHT_FACTOR = 20, NAMES_BYTES = 4096 };
 
 static const char usage[] =
     "usage: skylark_sim PRESET SEED [COUNT]   runs COUNT seeds; SEED may be \"random\"\n"
@@ -20,7 +21,7 @@ static const char usage[] =
     "       skylark_sim planted [PRESET]      checks that the planted bugs are caught\n"
     "  --jobs N          processes, 1 to 64; default 1\n"
     "  --with A,B        adds workloads, faults or operations\n"
-    "  --without A,B     leaves them out\n"
+    "  --without A,B     leaves them out, and the workloads that need them\n"
     "  --bug NAME        plants a bug; with `planted`, checks only that one\n"
     "TEST_LOG=1 prints the servers' logs, the operations and the faults.\n";
 
@@ -79,6 +80,9 @@ static void check_range(struct run_options run, int64_t count)
            "keepsEveryRule (%" PRId64 " seeds from %" PRIu64 ", %d failed)", count, run.seed,
            failures - failures_before);
     coverage_print(&totals, run.preset);
+    const char *missed = selection_find_missed(&run, &totals);
+    if (missed && failures == failures_before)
+        report(false, run.preset, "hasWhatWasAdded (%s never happened; try more seeds)", missed);
     if (count >= run.preset->covering_seeds && !run.without)
         report(coverage_check(&totals, run.preset), run.preset, "hasEveryEventAndPair");
 }
@@ -191,98 +195,140 @@ static void check_night(struct run_options run)
 static const struct suite {
     const char *name;
     void (*check)(struct run_options run);
+    bool plants_bugs;
 } suites[] = {
     {"smoke", check_smoke},
     {"quick", check_quick},
-    {"full", check_full},
+    {"full", check_full, .plants_bugs = true},
     {"night", check_night},
     {"repeat", check_repeat},
-    {"planted", check_planted},
+    {"planted", check_planted, .plants_bugs = true},
     {0},
 };
 
-/* --- arguments; each function returns whether they are valid --- */
+/* --- arguments --- */
 
-static const struct preset *find_preset(const char *name)
+static void print_usage(FILE *to)
 {
-    const struct preset *const *p = presets;
-    while (*p && strcmp((*p)->name, name) != 0)
-        p++;
-    return *p;
+    fprintf(to, "%sPresets:", usage);
+    for (const struct preset *const *p = presets; *p; p++)
+        fprintf(to, " %s", (*p)->name);
+    fprintf(to, "\n");
 }
 
-static bool run_suite(struct run_options run, int count, char **words)
+static const struct preset *parse_preset(const char *name)
 {
-    const struct suite *suite = suites;
-    const struct preset *only = count == 2 ? find_preset(words[1]) : NULL;
-    while (suite->name && strcmp(suite->name, words[0]) != 0)
-        suite++;
-    if (!suite->name || (count > 1 && !only)) return false;
-    for (const struct preset *const *p = presets; *p; p++) {
-        run.preset = *p;
-        if (!only || only == *p) suite->check(run);
-    }
-    return true;
+    for (const struct preset *const *p = presets; *p; p++)
+        if (!strcmp((*p)->name, name)) return *p;
+    usage_error("no preset is named \"%s\"", name);
 }
 
-static bool run_preset(struct run_options run, int count, char **words)
-{
-    int64_t first, seeds = 1;
-    run.preset = find_preset(words[0]);
-    if (!run.preset || count < 2 || count > 3) return false;
-    if (count == 3 && (!slice_to_i64(slice_text(words[2]), &seeds) || seeds < 1)) return false;
-    if (!strcmp(words[1], "random")) {
-        check_random_range(run, seeds);
-        return true;
-    }
-    if (!slice_to_i64(slice_text(words[1]), &first)) return false;
-    run.seed = (uint64_t)first;
-    check_range(run, seeds);
-    return true;
-}
-
-static bool is_bug(const char *name)
+static const struct planted_bug *parse_bug(const char *name)
 {
     for (const struct workload *const *w = workloads; *w; w++)
         for (const struct planted_bug *bug = (*w)->bugs; bug && bug->name; bug++)
-            if (!strcmp(bug->name, name)) return true;
-    fprintf(stderr, "no planted bug is named \"%s\"\n", name);
-    return false;
+            if (!strcmp(bug->name, name)) return bug;
+    fprintf(stderr, "Planted bugs, and their presets:\n");
+    for (const struct workload *const *w = workloads; *w; w++)
+        for (const struct planted_bug *bug = (*w)->bugs; bug && bug->name; bug++)
+            fprintf(stderr, "  %-28s %s\n", bug->name, bug->preset);
+    usage_error("no planted bug is named \"%s\"", name);
 }
 
-static bool parse_options(int argc, char **argv, struct run_options *run)
+static int64_t parse_number(const char *what, const char *text, int64_t min, int64_t max)
 {
-    static const struct option options[] = {{"jobs", required_argument, NULL, 'j'},
-                                            {"with", required_argument, NULL, 'w'},
-                                            {"without", required_argument, NULL, 'x'},
-                                            {"bug", required_argument, NULL, 'b'},
-                                            {0}};
-    for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    int64_t number;
+    if (slice_to_i64(slice_text(text), &number) && number >= min && number <= max) return number;
+    usage_error("%s is \"%s\", but must be a number from %" PRId64 " to %" PRId64, what, text, min,
+                max);
+}
+
+static void run_suite(const struct suite *suite, struct run_options run, int count, char **words)
+{
+    if (count > 2) usage_error("unexpected argument \"%s\"", words[2]);
+    if (suite->plants_bugs && (run.with || run.without))
+        usage_error("%s takes no --with or --without", suite->name);
+    const struct preset *only = count == 2 ? parse_preset(words[1]) : NULL;
+    if (run.bug && (suite->plants_bugs || !only)) {
+        const struct preset *owner = parse_preset(parse_bug(run.bug)->preset);
+        if (only && only != owner)
+            usage_error("the bug %s belongs to the preset %s", run.bug, owner->name);
+        only = owner;
+    }
+    const struct preset *const one[] = {only, NULL};
+    for (const struct preset *const *p = only ? one : presets; *p; p++) {
+        run.preset = *p;
+        selection_check(&run);
+    }
+    for (const struct preset *const *p = only ? one : presets; *p; p++) {
+        run.preset = *p;
+        suite->check(run);
+    }
+}
+
+static void run_preset(struct run_options run, int count, char **words)
+{
+    run.preset = parse_preset(words[0]);
+    if (count < 2) usage_error("SEED is missing");
+    if (count > 3) usage_error("unexpected argument \"%s\"", words[3]);
+    int64_t seeds = count == 3 ? parse_number("COUNT", words[2], 1, INT32_MAX) : 1;
+    selection_check(&run);
+    if (!strcmp(words[1], "random")) {
+        check_random_range(run, seeds);
+        return;
+    }
+    run.seed = (uint64_t)parse_number("SEED", words[1], 0, INT64_MAX);
+    check_range(run, seeds);
+}
+
+static const char *append_names(char list[static NAMES_BYTES], const char *option,
+                                const char *names)
+{
+    size_t used = strlen(list), room = NAMES_BYTES - used;
+    if (!*names) usage_error("%s needs a name", option);
+    if ((size_t)snprintf(list + used, room, "%s%s", used ? "," : "", names) >= room)
+        usage_error("%s takes at most %d bytes", option, NAMES_BYTES - 1);
+    return list;
+}
+
+static void parse_options(int argc, char **argv, struct run_options *run)
+{
+    static char with[NAMES_BYTES], without[NAMES_BYTES];
+    static const struct option options[] = {
+        {"jobs", required_argument, NULL, 'j'},    {"with", required_argument, NULL, 'w'},
+        {"without", required_argument, NULL, 'x'}, {"bug", required_argument, NULL, 'b'},
+        {"help", no_argument, NULL, 'h'},          {0}};
+    for (int option; (option = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
         switch (option) {
-        case 'w': run->with = optarg; break;
-        case 'x': run->without = optarg; break;
-        case 'b': run->bug = optarg; break;
-        case 'j':
-            if (!slice_to_i32(slice_text(optarg), &jobs)) return false;
+        case 'w': run->with = append_names(with, "--with", optarg); break;
+        case 'x': run->without = append_names(without, "--without", optarg); break;
+        case 'b':
+            if (run->bug) usage_error("--bug may be given only once");
+            run->bug = parse_bug(optarg)->name;
             break;
-        default: return false;
+        case 'j': jobs = (int32_t)parse_number("--jobs", optarg, 1, JOBS_MAX); break;
+        case 'h': print_usage(stdout); exit(0);
+        default: print_usage(stderr); exit(2);
         }
     }
-    if (run->bug && !is_bug(run->bug)) return false;
-    return optind < argc && jobs >= 1 && jobs <= JOBS_MAX;
 }
 
 int main(int argc, char **argv)
 {
     struct run_options run = {.seed = 1};
+    const struct suite *suite = suites;
     program = argv[0];
     setvbuf(stdout, NULL, _IOLBF, 0);
-    if (parse_options(argc, argv, &run) && (run_suite(run, argc - optind, argv + optind) ||
-                                            run_preset(run, argc - optind, argv + optind)))
-        return failures > 0;
-    fprintf(stderr, "%sPresets:", usage);
-    for (const struct preset *const *p = presets; *p; p++)
-        fprintf(stderr, " %s", (*p)->name);
-    fprintf(stderr, "\n");
-    return 2;
+    parse_options(argc, argv, &run);
+    if (optind == argc) {
+        print_usage(stderr);
+        return 2;
+    }
+    while (suite->name && strcmp(suite->name, argv[optind]) != 0)
+        suite++;
+    if (suite->name)
+        run_suite(suite, run, argc - optind, argv + optind);
+    else
+        run_preset(run, argc - optind, argv + optind);
+    return failures > 0;
 }

@@ -2,6 +2,7 @@
 
 #include "auth/signer.h"
 #include "os/process.h"
+#include "sim/model/selection.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -143,7 +144,9 @@ static void choose_workloads(struct model *m)
         const struct workload *w = workloads[i];
         int percent = named ? 100 * names_have(named, w->name) : w->percent;
         assert(i < WORKLOADS_MAX);
-        if (model_chooses(m, w->name, percent)) switch_on(is_on, i);
+        if (selection_removes(&m->options, w)) continue;
+        if (selection_adds(&m->options, w) || model_chooses(m, w->name, percent))
+            switch_on(is_on, i);
     }
     for (int i = 0; workloads[i]; i++) {
         if (!is_on[i]) continue;
