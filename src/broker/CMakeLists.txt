@@ -101,6 +101,7 @@ room(broker
     definitions/gate.c
     definitions/health.c
     definitions/late_deletion.c
+    definitions/recreation.c
     definitions/member_records.c
     definitions/membership.c
     definitions/pending.c

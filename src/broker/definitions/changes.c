@@ -26,6 +26,7 @@ struct change {
     struct spec_change request;
     size_t begun, ended; /* items */
     size_t limit;        /* The edit of this item has failed, so later ones are skipped. */
+    bool is_delayed;     /* It has not failed, but must be repeated later (BD9). */
     int64_t deadline_ms; /* for its kind to become ready */
     int save_tries;
     bool changed;
@@ -142,8 +143,12 @@ static err_t edit_item(void *ctx, const struct definition *current, struct defin
     if (index > c->limit || c->error) return NULL;
     struct spec_edit edit = {index, item->name, current_spec(item, current), &draft->spec};
     err_t e = c->request.edit(c->broker, c->request.ctx, &edit);
-    c->limit = e ? index : c->request.count;
-    if (e) return e;
+    bool creates =
+        !e && !edit.deletes && !edit.seeds && draft->spec.n && !definition_is_live(current);
+    c->is_delayed = creates && current && c->k->kind == &topic_definitions &&
+                    recreation_must_wait(feature_definitions(c->broker), item->name);
+    c->limit = e || c->is_delayed ? index : c->request.count;
+    if (e || c->is_delayed) return e;
     if (edit.deletes) {
         draft->action = DEFINITION_DELETE;
         item->changed = edit.current.n;
@@ -163,7 +168,7 @@ static void on_committed(void *ctx, err_t e, int64_t sequence)
     struct item *item = ctx;
     struct change *c = item->change;
     struct broker_definitions *d = feature_definitions(c->broker);
-    (void)sequence;
+    if (!e && c->is_delayed) recreation_await(d, sequence);
     map_remove(&c->k->deleting, item->name);
     if (!e && item->removes_local) {
         /* A later change may have created the name again, and may be applied already. */
@@ -212,8 +217,23 @@ static err_t check_applied(struct broker_definitions *d, const struct change *c)
     return NULL;
 }
 
+/* Returns whether the delay is over. The change then goes on with the item that had to wait. */
+static bool end_delay(struct broker_definitions *d, struct change *c)
+{
+    if (c->ended < c->begun) return false;
+    if (recreation_must_wait(d, c->items[c->limit].name)) {
+        recreation_ask(d);
+        return false;
+    }
+    c->begun = c->ended = c->limit;
+    c->limit = c->request.count;
+    c->is_delayed = false;
+    return true;
+}
+
 static void advance_change(struct broker_definitions *d, struct change *c)
 {
+    if (!c->error && c->is_delayed && !end_delay(d, c)) return;
     if (!c->error && c->begun < c->request.count) propose_items(d, c);
     if (c->ended < (c->error ? c->begun : c->request.count) || is_waiting(d, c)) return;
     if (!c->error) c->error = check_applied(d, c);

@@ -6,6 +6,8 @@
 #include "broker/registration.h"
 #include "store/topic_retention.h"
 
+#include <stdlib.h>
+
 enum { CLEANING_WAIT_MS = 10 * 60 * 1000 };
 
 /* --- kinds --- */
@@ -74,6 +76,8 @@ static void on_record(void *ctx, const struct definition *old, const struct defi
     } else if (!is_collected) {
         pending_add(ctx, record->key, old);
     }
+    if (now && !definition_is_live(now) && kind_named(ctx, now->kind)->kind == &topic_definitions)
+        recreation_note_deletion(ctx, now->name);
 }
 
 static void on_save(void *ctx, struct slice key, struct slice value)
@@ -139,6 +143,7 @@ static void disconnect(struct broker_definitions *d)
     d->engine = NULL;
     definitions_free(engine);
     store_fetch_cancel(&d->late.fetch);
+    map_done_with(&d->recreations.recent, free);
     for (struct kind_state *k = d->kinds; k <= d->kinds + KIND_COUNT; k++) {
         pending_done(k);
         map_done(&k->unpublished);
@@ -199,6 +204,7 @@ static bool follow_source(struct broker_definitions *d)
     }
     if (status.state == DEFINITIONS_CURRENT) member_step(d);
     late_deletion_step(d, &status);
+    recreation_step(d);
     if (d->stage <= STAGE_NEW || status.state == DEFINITIONS_STARTING) return false;
     if (!pending_step(d)) return false;
     if (status.state == DEFINITIONS_CURRENT && drain_state(d->broker) != DRAIN_REMOVED)

@@ -11,7 +11,6 @@ enum {
     CLOCK_MARGIN_MS = 5000,
     STAMPS_PER_MS = 1000,
     WATCH_LAG_MAX_MS = 10000, /* A watch's probes end a connection that is slower. */
-    CUT_OFF_MS = 4000,        /* A watch is probed every 3 s. */
 };
 
 /* --- the topic's last message --- */
@@ -115,7 +114,9 @@ struct copy_entry late_deletion_entry(const struct broker_definitions *d)
 void late_deletion_step(struct broker_definitions *d, const struct definitions_status *status)
 {
     struct late_deletions *late = &d->late;
-    bool is_outdated = status->age_ms >= CUT_OFF_MS;
+    /* The age of a copy that this leader has never brought up to date counts from its start. */
+    late->was_current |= status->state == DEFINITIONS_CURRENT;
+    bool is_outdated = status->age_ms >= CUT_OFF_MS || !late->was_current;
     bool has_caught_up = !is_outdated && status->state == DEFINITIONS_CURRENT &&
                          !d->kinds[KIND_INDEX_topic].pending.count;
     bool is_cut_off = late->is_cut_off ? !has_caught_up : is_outdated && d->is_serving;
@@ -133,8 +134,8 @@ static bool may_have_missed(const struct deletion_check *check, int64_t time_ms)
     return time_ms >= 0 && time_ms >= check->current_ms - WATCH_LAG_MAX_MS;
 }
 
-/* Stamps come from another broker's clock. They are the only evidence if a leader died before it
- * noticed that it was cut off, or if a restored etcd has hidden the record. */
+/* Stamps come from another broker's clock. They are the only evidence if the creation did not wait
+ * for this group (BD9), or if a restored etcd has hidden the record. */
 static bool is_after_stamps(const struct definition *record, int64_t wall_ms)
 {
     return wall_ms > record->deleted / STAMPS_PER_MS &&

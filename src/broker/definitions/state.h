@@ -25,6 +25,7 @@ enum {
     RETRY_MS = 1000,
     ENTRIES_PER_TURN = 500,
     REQUEST_WAIT_MS = 2500, /* less than the clients' default timeout */
+    CUT_OFF_MS = 4000,      /* A watch is probed every 3 s. */
     REASON_BYTES = 512,
 };
 
@@ -65,6 +66,22 @@ struct late_deletions {
     int64_t retry_ms;                       /* 0 unless the last one has failed */
     bool is_cut_off;  /* The group has served on an outdated copy, and has not caught up since. */
     bool was_cut_off; /* That began under an earlier leader. */
+    bool was_current; /* The copy has been current under this leader. */
+};
+
+/* The first `count` deletions of topics, which every group with that sequence has applied. Number 0
+ * stands for all those from before this leader. */
+struct deletions_seen {
+    int64_t count, sequence;
+};
+
+struct recreations {
+    struct map recent; /* topic -> struct recent_deletion */
+    int64_t last_number;
+    struct deletions_seen wanted, asked, confirmed;
+    size_t unanswered;
+    bool is_any_behind;
+    int64_t retry_ms, sweep_ms;
 };
 
 struct broker_definitions {
@@ -74,6 +91,7 @@ struct broker_definitions {
     struct kind_state kinds[KIND_COUNT + 1];
     struct saved_copy copy;
     struct late_deletions late;
+    struct recreations recreations;
     struct timer step;
     int64_t started_ms;
 
@@ -178,6 +196,23 @@ void late_deletion_step(struct broker_definitions *d, const struct definitions_s
 
 /* Returns the entry that saves it. */
 struct copy_entry late_deletion_entry(const struct broker_definitions *d);
+
+/* --- recreation.c --- */
+
+/* Notes that the copy has a new tombstone of this topic. */
+void recreation_note_deletion(struct broker_definitions *d, struct slice topic);
+
+/* Returns whether it is too early to create this deleted topic again. */
+bool recreation_must_wait(const struct broker_definitions *d, struct slice topic);
+
+/* Notes that a creation waits. `sequence` covers all deletions in the copy. */
+void recreation_await(struct broker_definitions *d, int64_t sequence);
+
+/* Asks the other groups whether they have those deletions. Call it in each step of the wait. */
+void recreation_ask(struct broker_definitions *d);
+
+/* Forgets the deletions that delay nothing any more. */
+void recreation_step(struct broker_definitions *d);
 
 /* --- saved_copy.c --- */
 

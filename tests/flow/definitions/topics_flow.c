@@ -580,3 +580,36 @@ TEST(shared_topics, adoption_keeps_each_part_and_takes_the_first_attributes)
     EXPECT_EQ(kinds_queues(m, B, "T"), -1);
     managed_free(m);
 }
+
+TEST(shared_topics, a_leader_that_dies_just_after_it_was_cut_off_loses_no_message)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    sim_process_set_clock(managed_flow(m, A)->process, 20000);
+    kinds_cut_off(m, B);
+    managed_do(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+    EXPECT_EQ(kinds_try_topic(m, A, "T", 2, FOR_CLUSTER), 0);
+    kinds_send(m, B, "T", 0, "new");
+    managed_kill(m, B);
+    sim_heal(m->sim);
+    managed_start(m, B);
+    managed_settle(m);
+    EXPECT_EQ(kinds_queues(m, B, "T"), 2);
+    EXPECT_EQ(count_messages(m, B, 0), 1);
+    managed_free(m);
+}
+
+TEST(shared_topics, a_recreation_does_not_wait_for_a_current_or_stopped_group)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    for (int round = 0; round < 2; round++) {
+        if (round) managed_kill(m, B);
+        managed_do(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+        int64_t began_ms = sim_now_ms(m->sim);
+        EXPECT_EQ(kinds_try_topic(m, A, "T", 2, FOR_CLUSTER), 0);
+        EXPECT(sim_now_ms(m->sim) - began_ms < 500);
+        EXPECT_EQ(kinds_queues(m, A, "T"), 2);
+    }
+    managed_free(m);
+}

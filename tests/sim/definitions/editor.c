@@ -161,7 +161,6 @@ static void verify(struct model *m, void *state)
 {
     struct editor *ed = state;
     if (!settle(ed)) return;
-    memcpy(ed->history.settled_epochs, ed->epochs, sizeof ed->epochs);
     compare_things(ed);
     if (m->has_faults) cut_power_of_leaders(ed);
     if (!settle(ed)) return;

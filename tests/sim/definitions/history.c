@@ -5,7 +5,6 @@
 /* Numbers have four digits, and leave the two bits of a topic's flags that have a meaning.
  * They lie above the default of popPollingSize. */
 enum { FIRST_NUMBER = 1028, NUMBER_STEP = 4 };
-enum { NOTICE_MS = 5000 };
 
 #define EACH_CHANGE(h, c)                                                                          \
     for (struct change *c = (h)->changes; c < (h)->changes + (h)->change_count; c++)
@@ -23,10 +22,7 @@ struct change *history_add_change(struct edit_history *h, int thing, int group, 
 static void note_applied(struct edit_history *h, struct change *c, int group)
 {
     int *known = &h->known[c->thing][group];
-    if (c->ended == NEVER) {
-        c->ended = ++h->now;
-        c->ended_ms = sim_now_ms(h->ledger->sim);
-    }
+    if (c->ended == NEVER) c->ended = ++h->now;
     if (!c->is_blind && *known < c->sent) *known = c->sent;
 }
 
@@ -104,20 +100,7 @@ struct probe_send *history_add_send(struct edit_history *h, int thing, int group
     struct probe_send *s = &h->sends[h->send_count++];
     *s = (struct probe_send){
         thing, group, h->known[thing][group], NEVER, .sent = ++h->now, .answered = NEVER};
-    s->sent_ms = sim_now_ms(h->ledger->sim);
     return s;
-}
-
-/* Returns whether the message's leader worked for long enough after the change to learn of it, or
- * to record that it was cut off. */
-static bool has_outlived(struct edit_history *h, const struct probe_send *s, const struct change *c)
-{
-    for (const struct probe_send *later = s; later < h->sends + h->send_count; later++) {
-        if (later->group == s->group && later->epoch == s->epoch && later->acknowledged != NEVER &&
-            later->sent_ms >= c->ended_ms + NOTICE_MS)
-            return true;
-    }
-    return s->epoch == h->settled_epochs[s->group];
 }
 
 /* A deletion that ended before this time must spare the message, whenever its group learns of it.
@@ -128,8 +111,7 @@ static int find_creation(struct edit_history *h, const struct probe_send *s)
     EACH_CHANGE(h, c)
     {
         if (c->is_blind || c->was_removed) continue;
-        if (c->thing == s->thing && c->action == CREATE && c->ended < s->sent &&
-            c->sent > created && (!h->has_wrong_clock || has_outlived(h, s, c)))
+        if (c->thing == s->thing && c->action == CREATE && c->ended < s->sent && c->sent > created)
             created = c->sent;
     }
     return created;

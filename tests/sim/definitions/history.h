@@ -22,7 +22,6 @@ struct change {
     bool was_removed; /* from etcd, by a restore */
     int32_t epochs[GROUPS]; /* that had a leader when it was sent, or 0 */
     int known[GROUPS];      /* as in struct probe_send */
-    int64_t ended_ms;
 };
 
 struct probe_send {
@@ -33,7 +32,6 @@ struct probe_send {
     int sent;
     int answered; /* also with an error; or NEVER */
     int32_t epoch;
-    int64_t sent_ms;
 };
 
 struct edit_history {
@@ -43,8 +41,7 @@ struct edit_history {
     struct probe_send sends[PROBES_MAX];
     int change_count, send_count;
     int known[THINGS][GROUPS];
-    bool may_fork[THINGS];          /* etcd may lack one of its changes. */
-    int32_t settled_epochs[GROUPS]; /* when all groups had caught up after the faults */
+    bool may_fork[THINGS]; /* etcd may lack one of its changes. */
     bool has_wrong_clock;
     bool is_settled; /* Every group must have every change. */
     int changes_acknowledged, messages_required;
