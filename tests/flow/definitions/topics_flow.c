@@ -279,6 +279,7 @@ static bool has_committed(void *ctx)
 static struct managed *delay_a_confirmation(void)
 {
     struct managed *m = delete_behind_a_partition();
+    sim_run_for(m->sim, 5000); /* A new creation no longer waits for B. */
     kinds_send(m, B, "T", 0, "late");
     struct commit_wait wait = {m->etcd, fake_etcd_counts(m->etcd).commit_requests};
     sim_heal(m->sim);
