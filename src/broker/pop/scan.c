@@ -365,7 +365,10 @@ static void read_queue(struct poll *poll, const struct scanned *t, struct lease_
 {
     struct read_result r;
     bool corrected = false;
-    if (rarely(q->has_unstored) && revive_unstored(poll->pop, q)) return;
+    if (rarely(q->has_unstored)) {
+        if (revive_unstored(poll->pop, q)) return;
+        if (!q->storing) commit(poll->pop, q, q->next);   /* The failed check point has not moved the offset. */
+    }
     for (;;) {
         int64_t at = q->next;
         read_some(poll, t, q->queue_id, at, batch_max(poll) - (int64_t)poll->messages, &r);
@@ -685,7 +688,7 @@ static bool pass_over(struct poll *poll, struct slice topic, struct lease_queue 
     const struct queue_offsets *known = offsets && (size_t)q->queue_id < offsets->count ? &offsets->queues[q->queue_id] : NULL;
     if (!known || known->queue_id != q->queue_id || known->reset >= 0 || q->next < 0 || known->committed > q->next) return false;
     int64_t left = store_max_offset(b->store, topic, q->queue_id) - q->next;
-    if (left && (left < 0 || !is_full(poll) || poll->header->order)) return false;
+    if (q->has_unstored || (left && (left < 0 || !is_full(poll) || poll->header->order))) return false;
     poll->rest += left;
     q->popped_ms = q->used_ms = tasks_mono_ms(b->tasks);
     q->popped_by = rpc_conn_id(poll->call->conn);

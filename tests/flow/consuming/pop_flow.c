@@ -754,6 +754,24 @@ TEST(pop, a_failed_write_and_a_kill_lose_no_message)
     flow_stop(f);
 }
 
+TEST(pop, a_failed_write_leaves_no_lag_in_an_idle_queue)
+{
+    struct flow *f = start(NULL, 1);
+    EXPECT_EQ(pop_once(f).count, 0);
+    EXPECT_EQ(flow_send(f, "T", 0, "", "a").code, RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 20000);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    EXPECT_EQ(pop_once(f).count, 0);
+    sim_fs_heal(f->disk);
+    sim_run_for(f->sim, 8000);
+    struct popped popped = pop_once(f);
+    EXPECT_EQ(popped.count, 1);
+    EXPECT_EQ(pop_ack(f, "G", popped.messages), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_once(f).count, 0);
+    EXPECT_EQ(flow_offset(f, "G", "T", 0), 1);
+    flow_stop(f);
+}
+
 /* --- times that clients choose --- */
 
 TEST(pop, a_message_that_is_given_back_for_ten_seconds_comes_after_them_and_not_after_its_first_time)
