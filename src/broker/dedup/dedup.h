@@ -43,6 +43,7 @@ struct dedup_send {
     struct slice user, group; /* The sender of a half message, and its producer group. */
     enum store_wait wait;
     struct dedup_attempt attempt; /* Of a commit: that of its half message. */
+    int64_t begun_ms;             /* monotonic; when the request came in */
     bool may_reuse_ids; /* Its client may keep a message object's id from one send to the next. */
     bool is_half, is_commit, is_from_check, is_oneway;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */

@@ -56,7 +56,7 @@ static void add_drop(struct broker *b, const struct dedup_send *send, const stru
     const struct dedup_item *named = item->twin && item->twin->is_duplicate ? item->twin : item;
     struct slice properties = item->content.properties;
     struct dedup_drop drop = {send->topic->number, item->key.hash, send->attempt,
-                              earlier ? earlier->count + 1 : 1};
+                              earlier ? earlier->count + 1 : 1, tasks_mono_ms(b->tasks)};
     char client[ADDR_TEXT_MAX];
     copy_text(properties_get(properties, SLICE("UNIQ_KEY")), drop.message_id);
     if (named->unique_key_bytes) {

@@ -95,7 +95,7 @@ void dedup_note_reply(struct broker *b, const struct call *call, struct slice un
 /* --- the decision; the client's clock is compared only with itself --- */
 
 static bool has_reason_to_retry(const struct broker *b, const struct dedup_send *send,
-                                const struct dedup_attempt *first, int64_t log_offset)
+                                const struct dedup_attempt *first, bool is_unanswered)
 {
     const struct dedup_attempt *second = &send->attempt;
     const struct trouble *trouble =
@@ -104,7 +104,6 @@ static bool has_reason_to_retry(const struct broker *b, const struct dedup_send 
     int64_t waited_ms = clamped_minus(second->born_ms, first->born_ms);
     /* An asynchronous retry keeps the born time, while a new send would have a later one. */
     if (!waited_ms && clamped_minus(second->arrival_ms, first->arrival_ms) >= SLOW_MS) return true;
-    bool is_unanswered = dedup_arrived_before_reply(b, log_offset);
     if (addr_eq(&first->client, &second->client)) return is_unanswered && waited_ms >= SLOW_MS;
     if (waited_ms > RETRY_SPAN_MS) return false;
     /* After a timeout, a client may leave a connection without the broker's noticing. A try that
@@ -158,8 +157,10 @@ bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struc
     const struct dedup_drop *drop = dedup_drops_find_earlier(b, send, item);
     bool is_later = drop && drop->attempt.arrival_ms >= stored->arrival_ms;
     const struct dedup_attempt *last = is_later ? &drop->attempt : stored;
+    bool is_unanswered = dedup_arrived_before_reply(b, log_offset) ||
+                         (is_later && send->begun_ms < drop->dropped_ms);
     bool is_retry = send->is_commit ? may_be_one_transaction(b, send, stored)
-                                    : has_reason_to_retry(b, send, last, log_offset);
+                                    : has_reason_to_retry(b, send, last, is_unanswered);
     if (!is_retry) mark_reused(send, item);
     return is_retry;
 }

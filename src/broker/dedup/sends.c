@@ -139,6 +139,7 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
         .topic_name = h->topic,
         .properties = h->properties,
         .attempt = {*rpc_conn_remote(call->conn), h->born_timestamp, dedup_arrival_ms(b, call)},
+        .begun_ms = call->begun_ms,
         .may_reuse_ids = dedup_may_reuse_ids(call),
         .is_oneway = call->oneway,
     };

@@ -190,6 +190,29 @@ TEST(dedup_reuse, tries_that_were_held_up_together_are_one_send)
     replicas_stop(replicas);
 }
 
+TEST(dedup_reuse, retries_that_were_held_up_behind_a_dropped_one_are_dropped)
+{
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 0), 1000), 0);
+    reconnect(f);
+    replicas_cut(replicas);
+    struct send_header h = flow_send_fields("T", 0);
+    h.properties = flow_properties("DEDUP_ID=b");
+    for (int i = 0; i < 2; i++) /* The second waits for the first, and holds up the retries. */
+        caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
+    begin_tick(f->caller, 1000);
+    begin_tick(f->caller, 2000);
+    int32_t last = begin_tick(f->caller, 3000);
+    sim_run_for(f->sim, 20);
+    replicas_heal(replicas);
+    EXPECT_EQ(reply_code(f, last, 2000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "x y");
+    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 4000), 1000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "x y x");
+    replicas_stop(replicas);
+}
+
 TEST(dedup_reuse, an_error_or_a_late_reply_excuses_a_retry)
 {
     struct replicas *replicas = replicas_found(start_with_window(NULL));
