@@ -217,7 +217,7 @@ static err_t check_applied(struct broker_definitions *d, const struct change *c)
     return NULL;
 }
 
-/* Returns whether the delay is over. The change then goes on with the item that had to wait. */
+/* Returns whether the delay has ended. The change then resumes at the delayed item. */
 static bool end_delay(struct broker_definitions *d, struct change *c)
 {
     if (c->ended < c->begun) return false;
