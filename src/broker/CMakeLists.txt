@@ -98,6 +98,7 @@ room(broker
     definitions/changes.c
     definitions/copy_format.c
     definitions/feature.c
+    definitions/clock_lag.c
     definitions/gate.c
     definitions/health.c
     definitions/late_deletion.c

@@ -40,6 +40,7 @@ struct definitions_status definitions_status(const struct definitions *d)
         .is_denied = d->unreachable && etcd_source_is_denial(d->unreachable),
         .generation = copy->head.generation,
         .sequence = copy->head.sequence,
+        .last_stamp = copy->max_stamp,
         .age_ms = tasks_mono_ms(d->tasks) - d->current_ms,
         .records = copy->count,
         .lost = needs_repair ? updates_count(&d->merge.plan) : 0,

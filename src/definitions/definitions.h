@@ -93,6 +93,7 @@ struct definitions_status {
     bool is_denied;     /* UNREACHABLE, because the role of the etcd user lacks these keys. */
     int64_t generation; /* 1 at first; each repair raises it to its stamp */
     int64_t sequence;   /* of the last transaction that is fully applied; never decreases */
+    int64_t last_stamp; /* the highest in the copy */
     int64_t age_ms;     /* since the copy was last known to be current, or since the start */
     size_t records;     /* with tombstones */
     size_t lost;        /* the records that a repair from this copy would write */

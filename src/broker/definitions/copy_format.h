@@ -18,6 +18,7 @@ enum copy_entry_type {
     COPY_GROUP,     /* the same for subscriptionGroup.json */
     COPY_TOPIC_REMOVED, /* key: as for COPY_TOPIC; value: the name */
     COPY_CUT_OFF,       /* value: one byte if the group serves on an outdated copy, or else empty */
+    COPY_CLOCK_LAG,     /* value: i64, the ms by which the leader's clock is behind the cluster's */
 };
 
 struct copy_entry {

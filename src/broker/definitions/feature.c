@@ -205,6 +205,7 @@ static bool follow_source(struct broker_definitions *d)
     if (status.state == DEFINITIONS_CURRENT) member_step(d);
     late_deletion_step(d, &status);
     recreation_step(d);
+    clock_lag_step(d, &status);
     if (d->stage <= STAGE_NEW || status.state == DEFINITIONS_STARTING) return false;
     if (!pending_step(d)) return false;
     if (status.state == DEFINITIONS_CURRENT && drain_state(d->broker) != DRAIN_REMOVED)
@@ -267,6 +268,7 @@ static void stop_definitions(struct broker *b)
 static err_t close_definitions(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
+    clock_lag_done(feature_definitions(b));
     return saved_copy_close(feature_definitions(b));
 }
 

@@ -2,6 +2,7 @@
  * This decides whether the topic's queues may still go (BD8). */
 #include "broker/definitions/state.h"
 
+#include "base/clamped.h"
 #include "base/log.h"
 #include "broker/replicated/deletions.h"
 
@@ -9,7 +10,6 @@
 
 enum {
     CLOCK_MARGIN_MS = 5000,
-    STAMPS_PER_MS = 1000,
     WATCH_LAG_MAX_MS = 10000, /* A watch's probes end a connection that is slower. */
 };
 
@@ -152,7 +152,7 @@ static enum deletion_verdict decide(struct broker_definitions *d, const struct d
     if (last_ms < 0) return DELETION_PROCEEDS;
     bool may_be_new = d->late.was_cut_off ||
                       may_have_missed(check, replicated_last_append_ms(d->broker, record->name)) ||
-                      is_after_stamps(record, last_ms);
+                      is_after_stamps(record, clamped_plus(last_ms, d->clock.lag_ms));
     if (!may_be_new) return DELETION_PROCEEDS;
     if (!definition_is_live(record)) return confirm_tombstone(d, record, check);
     log_warn(

@@ -59,6 +59,7 @@ void definitions_report(const struct broker *b, bool with_members, struct arena 
     const struct broker_definitions *d = feature_definitions(b);
     *out = (struct definitions_report){
         .mode = b->options.definitions ? DEFINITIONS_MODE_ADOPTABLE : DEFINITIONS_MODE_LOCAL,
+        .clock_ms = tasks_wall_ms(b->tasks),
         .cluster = b->cluster,
         .broker_name = slice_text(b->cfg->broker.name),
     };

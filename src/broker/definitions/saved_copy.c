@@ -28,11 +28,13 @@ static void put_pair(void *out, struct slice key, struct slice value)
 
 static void encode_copy(const struct broker_definitions *d, struct buf *out)
 {
+    uint8_t lag[8];
     put_stage(d->stage, out);
     if (d->stage > STAGE_NEW) {
         definitions_each_pair(d->engine, put_pair, out);
         pending_encode(d, out);
         if (d->late.is_cut_off) copy_put_entry(out, late_deletion_entry(d));
+        if (d->clock.lag_ms) copy_put_entry(out, clock_lag_entry(d, lag));
     }
     copy_seal(out);
 }
@@ -204,6 +206,8 @@ static err_t load_entry(struct broker_definitions *d, const struct copy_entry *e
     }
     if (d->stage <= STAGE_NEW) return NULL;
     if (entry->type == COPY_CUT_OFF) d->late.is_cut_off = d->late.was_cut_off = entry->value.n;
+    if (entry->type == COPY_CLOCK_LAG && entry->value.n == sizeof(int64_t))
+        d->clock.lag_ms = (int64_t)get_be64(entry->value.p);
     if (entry->type == COPY_PENDING || entry->type == COPY_APPLIED) return pending_load(d, entry);
     if (entry->type == COPY_PUT) return definitions_load(d->engine, entry->key, entry->value);
     if (entry->type != COPY_DELETE) return NULL;

@@ -26,6 +26,7 @@ enum {
     ENTRIES_PER_TURN = 500,
     REQUEST_WAIT_MS = 2500, /* less than the clients' default timeout */
     CUT_OFF_MS = 4000,      /* A watch is probed every 3 s. */
+    STAMPS_PER_MS = 1000,
     REASON_BYTES = 512,
 };
 
@@ -84,6 +85,13 @@ struct recreations {
     int64_t retry_ms, sweep_ms;
 };
 
+struct clock_lag {
+    struct map peers; /* broker name -> struct peer_clock */
+    int64_t next_reads_ms;
+    int64_t lag_ms;        /* as saved; at first, that of the earlier leader */
+    int64_t held_until_ms; /* It does not decrease before. */
+};
+
 struct broker_definitions {
     struct broker *broker;
     struct definitions *engine; /* NULL while the group is outside, and not being adopted */
@@ -92,6 +100,7 @@ struct broker_definitions {
     struct saved_copy copy;
     struct late_deletions late;
     struct recreations recreations;
+    struct clock_lag clock;
     struct timer step;
     int64_t started_ms;
 
@@ -213,6 +222,17 @@ void recreation_ask(struct broker_definitions *d);
 
 /* Forgets the deletions that delay nothing any more. */
 void recreation_step(struct broker_definitions *d);
+
+/* --- clock_lag.c --- */
+
+/* Reads the other groups' clocks when that is due, and saves a change of the lag. */
+void clock_lag_step(struct broker_definitions *d, const struct definitions_status *status);
+
+/* Returns the entry that saves the lag. It borrows `value`. */
+struct copy_entry clock_lag_entry(const struct broker_definitions *d, uint8_t value[static 8]);
+
+/* The cluster client must have stopped. */
+void clock_lag_done(struct broker_definitions *d);
 
 /* --- saved_copy.c --- */
 

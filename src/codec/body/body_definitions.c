@@ -12,6 +12,7 @@ static const struct bean member_bean = BEAN(struct member_progress, member_field
 static const struct bean_field report_fields[] = {
     {"ageMs", offsetof(struct definitions_report, age_ms), &bean_i64},
     {"brokerName", offsetof(struct definitions_report, broker_name), &bean_text},
+    {"clockMs", offsetof(struct definitions_report, clock_ms), &bean_i64},
     {"cluster", offsetof(struct definitions_report, cluster), &bean_text},
     {"members", offsetof(struct definitions_report, members), &bean_list, &member_bean},
     {"mode", offsetof(struct definitions_report, mode), &bean_choice, definitions_mode_names},

@@ -48,6 +48,7 @@ struct definitions_report {
     /* All changes up to this one are in effect here, among them all that it has acknowledged. */
     int64_t sequence;
     int64_t age_ms;       /* Since the source last confirmed that the copy is current. */
+    int64_t clock_ms;     /* Since 1970; 0 from release 0.3.0. */
     struct slice problem; /* Why changes are refused now; empty if they are accepted. */
     bool needs_repair;    /* etcd was wiped or restored, or is full. */
     BEAN_LIST(struct member_progress) members; /* Only if the request asks for them. */

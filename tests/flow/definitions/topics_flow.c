@@ -500,6 +500,11 @@ TEST(shared_topics, an_automatic_topic_keeps_its_queues_when_the_cluster_has_few
     managed_free(m);
 }
 
+static bool has_caught_up(void *m)
+{
+    return managed_has_logged(m, "definitions.current");
+}
+
 static bool has_delayed_a_commit(void *etcd)
 {
     return !fake_etcd_faults(etcd)->delay_swaps;
@@ -513,8 +518,10 @@ TEST(shared_topics, queues_that_are_not_published_yet_outlast_a_change_by_anothe
     sim_run_for(m->sim, 60000);
     kinds_send(m, B, "T", 2, "automatic");
     kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
-    *fake_etcd_faults(m->etcd) = (struct fake_etcd_faults){.delay_swaps = 1, .delay_ms = 500};
+    buf_clear(&m->log);
     sim_heal(m->sim);
+    EXPECT(sim_run_until(m->sim, has_caught_up, m, 20000)); /* Its election writes to etcd too. */
+    *fake_etcd_faults(m->etcd) = (struct fake_etcd_faults){.delay_swaps = 1, .delay_ms = 500};
     EXPECT(sim_run_until(m->sim, has_delayed_a_commit, m->etcd, 20000));
     EXPECT_EQ(kinds_queues(m, B, "T"), 3);
     kinds_put_topic(m, A, "T", 1, "attributes=+reserve.time=5");
@@ -613,4 +620,57 @@ TEST(shared_topics, a_recreation_does_not_wait_for_a_current_or_stopped_group)
         EXPECT_EQ(kinds_queues(m, A, "T"), 2);
     }
     managed_free(m);
+}
+
+/* A client creates the topic again, so nothing waits for B. */
+static void miss_automatic_recreation(struct managed *m)
+{
+    kinds_cut_off(m, B);
+    managed_do(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+    kinds_send(m, A, "T", 0, "automatic");
+    sim_run_for(m->sim, 300);
+}
+
+static void restart_with_true_clock(struct managed *m)
+{
+    managed_kill(m, B);
+    sim_heal(m->sim);
+    managed_start(m, B);
+    managed_settle(m);
+}
+
+TEST(shared_topics, the_next_leader_allows_for_the_slow_clock_of_a_dead_one)
+{
+    for (int wrong = A; wrong <= B; wrong++) {
+        struct managed *m = managed_new(2, 1, NULL);
+        kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+        sim_process_set_clock(managed_flow(m, wrong)->process, wrong == A ? 20000 : -20000);
+        sim_run_for(m->sim, 100000);
+        miss_automatic_recreation(m);
+        kinds_send(m, B, "T", 0, "new");
+        sim_run_for(m->sim, 100);
+        sim_process_set_clock(managed_flow(m, A)->process, 0);
+        restart_with_true_clock(m);
+        EXPECT_EQ(count_messages(m, B, 0), 1);
+        EXPECT_EQ(kinds_queues(m, B, "T"), 1);
+        managed_free(m);
+    }
+}
+
+TEST(shared_topics, a_clock_that_is_or_was_slow_keeps_no_older_message)
+{
+    for (int is_corrected = 0; is_corrected < 2; is_corrected++) {
+        struct managed *m = managed_new(2, 1, NULL);
+        kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+        sim_process_set_clock(managed_flow(m, B)->process, -20000);
+        sim_run_for(m->sim, 35000);
+        if (is_corrected) sim_process_set_clock(managed_flow(m, B)->process, 0);
+        sim_run_for(m->sim, 65000);
+        kinds_send(m, B, "T", 0, "old");
+        sim_run_for(m->sim, 1000);
+        miss_automatic_recreation(m);
+        restart_with_true_clock(m);
+        EXPECT_EQ(count_messages(m, B, 0), 0);
+        managed_free(m);
+    }
 }
