@@ -797,6 +797,15 @@ bool registration_is_known(const struct registration *r)
     return r->is_withdrawn || !has_name_servers(r);
 }
 
+bool registration_is_remembered(const struct registration *r)
+{
+    LIST_EACH(&r->servers, node) {
+        const struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        if (s->registered && s->watched.version[0]) return true;
+    }
+    return false;
+}
+
 static void on_unregistered(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     (void)reply;

@@ -12,14 +12,12 @@
 enum {
     RETRY_MS = 5000,
     HOLD_STEP_MS = 5,
-    /* After a start, consumers need up to one heartbeat interval of 30 s to come back. */
-    RECONNECT_MS = 45000,
 };
 
 struct stored_class {
     int64_t created_generation, created_ms, generation;
     bool awaits_peers, gone, keeps_heir, merged, pops, retired;
-    BEAN_LIST(struct slice) predecessors;
+    BEAN_LIST(struct slice) hosts, lacking_peers, predecessors;
     int64_t seen_ms;
     int32_t slot;
     int64_t slot_since_ms;
@@ -51,7 +49,9 @@ static const struct bean_field class_rows[] = {
     ROW(stored_class, created_ms, "createdMillis", i64, NULL),
     ROW(stored_class, generation, "generation", i64, NULL),
     ROW(stored_class, gone, "gone", bool, NULL),
+    ROW(stored_class, hosts, "hosts", texts, NULL),
     ROW(stored_class, keeps_heir, "keepsHeir", bool, NULL),
+    ROW(stored_class, lacking_peers, "lackingPeers", texts, NULL),
     ROW(stored_class, merged, "merged", bool, NULL),
     ROW(stored_class, pops, "pops", bool, NULL),
     ROW(stored_class, predecessors, "predecessors", texts, NULL),
@@ -86,6 +86,15 @@ static struct slice token_text(uint64_t token, struct arena *arena)
     return subscription_id_format(token, arena_take(arena, SUBSCRIPTION_ID_TEXT));
 }
 
+static struct slice *list_names(const struct map *names, struct arena *arena)
+{
+    struct slice *items = arena_take(arena, (names->count + 1) * sizeof *items);
+    const struct map_entry *entry;
+    for (size_t at = 0, i = 0; (entry = map_next(names, &at));)
+        items[i++] = entry->key;
+    return items;
+}
+
 static struct stored_class describe_class(const struct subscription_class *class,
                                           struct arena *arena)
 {
@@ -95,7 +104,9 @@ static struct stored_class describe_class(const struct subscription_class *class
         .created_ms = class->created_ms,
         .generation = class->generation,
         .gone = class->gone,
+        .hosts = {list_names(&class->hosts, arena), class->hosts.count},
         .keeps_heir = class->keeps_heir,
+        .lacking_peers = {list_names(&class->lacking_peers, arena), class->lacking_peers.count},
         .merged = class->merged,
         .pops = class->pops,
         .retired = class->retired,
@@ -201,9 +212,13 @@ static err_t load_class(struct class_group *group, const struct stored_class *ro
     class->keeps_heir = row->retired && row->keeps_heir;
     for (size_t i = 0; i < row->predecessors.count; i++)
         class_add_predecessor(class, subscription_id_parse(row->predecessors.items[i]));
+    for (size_t i = 0; i < row->hosts.count; i++)
+        class_names_add(&class->hosts, row->hosts.items[i]);
+    for (size_t i = 0; i < row->lacking_peers.count; i++)
+        class_names_add(&class->lacking_peers, row->lacking_peers.items[i]);
     class->departed = true;
     class->seen_ms = row->seen_ms < now_ms ? row->seen_ms : now_ms;
-    if (!class->gone) class->seen_ms = now_ms + RECONNECT_MS;
+    if (!class->gone) class->seen_ms = now_ms + CLASS_RECONNECT_MS;
     if (class->generation > group->generation) group->generation = class->generation;
     if (!class->merged) group->isolated = true;
     return NULL;

@@ -19,6 +19,12 @@ enum { CLASS_PREDECESSORS = 16 };
 /* A group remembers the subscriptions of this many push consumers. */
 enum { CLASS_CLIENTS_MAX = 256 };
 
+/* A class remembers this many hosts of its members, and as many brokers that lack it. */
+enum { CLASS_NAMES_MAX = 256 };
+
+/* A consumer needs up to one heartbeat interval of 30 s to come back. */
+enum { CLASS_RECONNECT_MS = 45000 };
+
 struct known_client {
     struct list_node node;
     uint64_t class_id; /* 0: it has been in several classes */
@@ -64,6 +70,9 @@ struct subscription_class {
     int64_t seen_ms;            /* when it last had a consumer; may be in the future */
     int64_t needed_ms;  /* when it last had a message for an heir; at first, when it was loaded */
     int64_t retired_ms; /* when it was dropped, or else loaded */
+    int64_t left_ms;    /* monotonic; when a consumer last left it; at first, when it was loaded */
+    struct map hosts;   /* IP addresses from which members have joined it */
+    struct map lacking_peers; /* names of broker groups that may still have to learn it */
     struct heir_round round;
     struct arrivals arrivals;
     size_t members;
@@ -71,14 +80,15 @@ struct subscription_class {
     size_t successor_count;
     uint64_t predecessors[CLASS_PREDECESSORS]; /* tokens of removed classes, oldest first */
     size_t predecessor_count;
-    bool awaits_peers; /* other brokers have not said yet whether it is older there */
-    bool pops;         /* its last read was a pop; only its first pop causes a write of the file */
-    bool popped;       /* it has popped since the broker started */
-    bool departed;     /* a consumer has left it in a way that may be temporary */
-    bool gone;         /* it has had no consumer for the grace time */
-    bool retired;      /* dropped; the record stays until its retries are handed over */
-    bool keeps_heir;   /* it was dropped while the group had an heir */
-    bool merged;       /* retired, and all its pop retries go to the group's own name */
+    bool awaits_peers;    /* other brokers have not said yet whether it is older there */
+    bool has_logged_peer; /* that it waits for one of `lacking_peers` */
+    bool pops;       /* its last read was a pop; only its first pop causes a write of the file */
+    bool popped;     /* it has popped since the broker started */
+    bool departed;   /* a consumer has left it in a way that may be temporary */
+    bool gone;       /* it has had no consumer for the grace time */
+    bool retired;    /* dropped; the record stays until its retries are handed over */
+    bool keeps_heir; /* it was dropped while the group had an heir */
+    bool merged;     /* retired, and all its pop retries go to the group's own name */
 };
 
 /* A gone class that only other brokers have. */
@@ -265,6 +275,10 @@ void class_set_subscription(struct subscription_class *class, const struct subsc
 
 /* Moves the class to the group's own name and slot 0, which are unused. */
 void class_take_group_name(struct subscription_class *class);
+
+/* Adds a name to `hosts` or `lacking_peers`, in place of the one that was added longest ago if that
+ * is full. Returns whether the name is new. */
+bool class_names_add(struct map *names, struct slice name);
 
 /* Removes the record from its group and frees it. */
 void class_free(struct subscription_class *class);

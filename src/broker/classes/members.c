@@ -126,6 +126,7 @@ void class_group_recount(struct class_group *group, uint64_t from_id,
         class->members = counts[class->slot];
         if (class->retired || class->members >= before) continue;
         class_note_consumer(class, tasks_wall_ms(class_broker(class)->tasks));
+        class->left_ms = tasks_mono_ms(class_broker(class)->tasks);
         bool outgrown = to && class->set->id == from_id && class_covers(to->set, class);
         if (!outgrown) {
             class->departed = true;
@@ -163,6 +164,13 @@ static enum offset_check offset_check_for(const struct member *member, uint64_t 
     return member->type == CONSUME_ACTIVELY ? OFFSET_CHECK_NONE : OFFSET_CHECK_PULLED;
 }
 
+static void note_host(struct subscription_class *class, const struct member *member)
+{
+    char host[ADDR_TEXT_MAX];
+    addr_format_ip(rpc_conn_remote(member->client->conn), host);
+    if (class_names_add(&class->hosts, slice_text(host))) class_file_mark(class->group);
+}
+
 static err_t place(struct classes *table, struct member *member, const struct subscription_set *set)
 {
     struct slice name = slice_text(member->group->name);
@@ -176,6 +184,7 @@ static err_t place(struct classes *table, struct member *member, const struct su
     if (e) return e;
     assert(class);
     member_set_class(member, set->id);
+    note_host(class, member);
     bool has_returned = known_clients_note(class->group, member) && !from_id;
     if (class != from && class->group->was_split) {
         member->offset_check = has_returned ? OFFSET_CHECK_NONE : offset_check_for(member, from_id);

@@ -3,8 +3,12 @@
  * the gone ones, and keep each for as long as another broker needs it (invariant SC14). */
 #include "broker/classes/classes_state.h"
 
+#include "base/log.h"
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
+#include "broker/feature.h"
+#include "broker/registration.h"
+#include "broker/replicated/replicated.h"
 #include "broker/topic_peers.h"
 #include "codec/remoting/requests.h"
 
@@ -26,6 +30,7 @@ struct survey {
 struct surveyed_peer {
     struct survey *survey;
     bool cannot_learn;
+    char name[];
 };
 
 static struct class_group *find_group(const struct survey *survey)
@@ -131,6 +136,46 @@ static bool cannot_learn(const struct class_group *group, const struct class_lis
     return false;
 }
 
+/* Java name servers forget a broker group that is down. Without etcd, each class must remember it.
+ */
+static bool must_remember_peers(const struct broker *b)
+{
+    bool has_etcd = definitions_are_managed(b) && replicated_is_on(b);
+    return !has_etcd && !registration_is_remembered(feature_registration(b));
+}
+
+/* `list` is NULL for a broker that has no classes at all. */
+static void note_lacking(struct class_group *group, struct slice peer,
+                         const struct class_list *list)
+{
+    bool remembers = list && must_remember_peers(group->table->broker);
+    for (size_t i = 0; i < group->count; i++) {
+        struct subscription_class *class = group->classes[i];
+        bool has_changed = remembers && !class->retired && !lists_class(list, class)
+                               ? class_names_add(&class->lacking_peers, peer)
+                               : map_remove(&class->lacking_peers, peer) != NULL;
+        if (has_changed) class_file_mark(group);
+    }
+}
+
+static void keep_for_unlisted(const struct survey *survey, struct subscription_class *class)
+{
+    char id[SUBSCRIPTION_ID_TEXT];
+    const struct map_entry *entry;
+    if (!class->gone || class->retired) return;
+    for (size_t at = 0; (entry = map_next(&class->lacking_peers, &at));) {
+        if (map_get(&survey->peers, entry->key)) continue;
+        if (class->needed_ms < survey->began_ms) class->needed_ms = survey->began_ms;
+        if (class->has_logged_peer) return;
+        class->has_logged_peer = true;
+        subscription_id_format(class->set->id, id);
+        log_warn(
+            "class.awaits_broker group=\"%s\" class=%s broker=\"%.*s\" text=\"the class does not "
+            "expire until that broker is back; if it is gone for good, run 'group drop-class'\"",
+            survey->group, id, SLICE_ARG(entry->key));
+    }
+}
+
 static void on_topic_peer(void *ctx, struct slice broker_name)
 {
     const struct survey *survey = ctx;
@@ -161,6 +206,8 @@ static void finish_step(void *ctx, bool has_succeeded)
     if (group && !has_succeeded) keep_all(survey, group);
     if (group && survey->pending == 1 && survey->needs_routes) check_routes(survey, group);
     if (--survey->pending) return;
+    for (size_t i = 0; group && i < group->count; i++)
+        keep_for_unlisted(survey, group->classes[i]);
     for (size_t i = 0; i < survey->missed_count; i++) {
         const struct missed_class *missed = &survey->missed[i];
         if (group && is_wanted(group, missed)) class_create_gone(group, missed);
@@ -175,7 +222,7 @@ static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct surveyed_peer *peer = ctx;
     struct survey *survey = peer->survey;
-    const struct class_group *group = find_group(survey);
+    struct class_group *group = find_group(survey);
     struct arena arena = ARENA_EMPTY;
     struct class_list list = {0};
     if (!e && reply->frame->code == RESPONSE_SUCCESS)
@@ -189,8 +236,9 @@ static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
     /* A broker learns classes only from its peers, and after a consumer has reached it. */
     if (group && list.classes.count < class_group_size(group) && !has_living_class(group))
         keep_all(survey, group);
-    if (group && !e && reply->frame->code != RESPONSE_REQUEST_CODE_NOT_SUPPORTED)
-        peer->cannot_learn = cannot_learn(group, &list);
+    bool has_classes = e || reply->frame->code != RESPONSE_REQUEST_CODE_NOT_SUPPORTED;
+    if (group && !e && has_classes) peer->cannot_learn = cannot_learn(group, &list);
+    if (group) note_lacking(group, slice_text(peer->name), has_classes ? &list : NULL);
     survey->needs_routes |= peer->cannot_learn;
     arena_done(&arena);
     finish_step(survey, !e);
@@ -205,8 +253,9 @@ static void ask_peer(void *ctx, struct slice broker_name)
     struct get_classes_header header = {.consumer_group = slice_text(survey->group)};
     bool is_self = slice_eq(broker_name, slice_text(survey->table->broker->cfg->broker.name));
     if (is_self || map_get(&survey->peers, broker_name)) return;
-    struct surveyed_peer *peer = must_alloc(sizeof *peer);
-    *peer = (struct surveyed_peer){.survey = survey};
+    struct surveyed_peer *peer = must_zero(sizeof *peer + broker_name.n + 1);
+    peer->survey = survey;
+    if (broker_name.n) memcpy(peer->name, broker_name.p, broker_name.n);
     map_put(&survey->peers, broker_name, peer);
     survey->pending++;
     broker_ask_sibling(survey->table->broker, broker_name,

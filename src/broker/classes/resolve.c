@@ -4,6 +4,7 @@
 
 #include "codec/remoting/requests.h"
 #include "meta/names.h"
+#include "rpc/conn_facts.h"
 
 #include <stdlib.h>
 
@@ -30,6 +31,25 @@ static struct member *find_by_host(struct member_group *members, const struct rp
     return found;
 }
 
+/* Returns whether the connection may belong to a client of another class whose main connection is
+ * closed. Such a client would have opened that again for its next heartbeat. */
+static bool may_be_neighbor(struct broker *b, const struct class_request *request,
+                            const struct member *found)
+{
+    const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
+    int64_t open_ms = tasks_wall_ms(b->tasks) - rpc_conn_activity(request->conn)->opened_ms;
+    char host[ADDR_TEXT_MAX];
+    addr_format_ip(rpc_conn_remote(request->conn), host);
+    for (size_t i = 0; group && i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        if (class->set->id == found->class_id || !map_get(&class->hosts, slice_text(host)))
+            continue;
+        int64_t away_ms = tasks_mono_ms(b->tasks) - class->left_ms;
+        if (open_ms < CLASS_RECONNECT_MS || away_ms < CLASS_RECONNECT_MS) return true;
+    }
+    return false;
+}
+
 struct member *classes_find_member(struct broker *b, const struct class_request *request)
 {
     struct members *all = &b->members;
@@ -41,7 +61,8 @@ struct member *classes_find_member(struct broker *b, const struct class_request 
     }
     if (!request->conn || rpc_conn_tag(request->conn) != PORT_FAST) return NULL;
     struct member_group *members = members_consumers(all, request->group);
-    return members ? find_by_host(members, request->conn) : NULL;
+    member = members ? find_by_host(members, request->conn) : NULL;
+    return member && request->is_commit && may_be_neighbor(b, request, member) ? NULL : member;
 }
 
 uint64_t classes_sender_class(struct broker *b, const struct class_request *request)
@@ -103,7 +124,7 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
     return (struct slice){NULL, 0};
 }
 
-/* While the sender's main connection is closed, find_by_host() finds only its neighbors. */
+/* This also covers a neighbor that cannot reach the main port, and so never comes back. */
 struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
                                     int64_t offset)
 {

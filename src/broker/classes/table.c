@@ -120,6 +120,7 @@ struct subscription_class *class_add(struct class_group *group, const struct sub
     class->stored_as = must_dup(stored_as);
     class->slot = slot;
     class->needed_ms = class->retired_ms = tasks_wall_ms(group->table->broker->tasks);
+    class->left_ms = tasks_mono_ms(group->table->broker->tasks);
     class_set_subscription(class, set);
     group->classes[group->count++] = class;
     if (slot) map_put(&group->table->stored, stored_as, class);
@@ -135,6 +136,14 @@ void class_take_group_name(struct subscription_class *class)
     class->slot = 0;
 }
 
+bool class_names_add(struct map *names, struct slice name)
+{
+    bool is_new = !map_remove(names, name);
+    if (names->count == CLASS_NAMES_MAX) map_remove(names, map_next(names, &(size_t){0})->key);
+    map_put(names, name, names);
+    return is_new;
+}
+
 void class_free(struct subscription_class *class)
 {
     struct class_group *group = class->group;
@@ -145,6 +154,8 @@ void class_free(struct subscription_class *class)
     group->count = kept;
     if (class->slot) map_remove(&group->table->stored, class_stored_as(class));
     class_free_matchers(class);
+    map_done(&class->hosts);
+    map_done(&class->lacking_peers);
     free(class->set);
     free(class->stored_as);
     free(class);

@@ -13,7 +13,7 @@
 
 enum { A, B, SENT = 5, MEMORY_BYTES = 200 << 20, FILLER_BYTES = 3 << 20, UNKNOWN_REQUEST = 89999 };
 
-static bool has_old_peers, peers_refuse, class_replies_are_lost;
+static bool has_old_peers, has_java_name_server, peers_refuse, class_replies_are_lost;
 
 static void deliver_error(void *ctx, err_t e, const struct rpc_reply *reply)
 {
@@ -44,6 +44,14 @@ int64_t __wrap_machine_memory_bytes(void)
 void __wrap_rpc_peer_request(struct rpc_peer *peer, const struct rpc_request *request)
 {
     struct rpc_request sent = *request;
+    struct register_broker_header registration;
+    const struct cluster_info_header without_absent = {0};
+    if (has_java_name_server && sent.kind == &cluster_info_kind) sent.header = &without_absent;
+    if (has_java_name_server && sent.kind == &register_broker_kind) {
+        registration = *(const struct register_broker_header *)sent.header;
+        registration.version = (struct slice){NULL, 0};
+        sent.header = &registration;
+    }
     if (has_old_peers && sent.code == REQUEST_GET_CONSUMER_AGES) sent.code = UNKNOWN_REQUEST;
     if (peers_refuse && sent.kind == &topic_consume_by_who_kind) {
         sent.ctx = memcpy(must_alloc(sizeof *request), request, sizeof *request);
@@ -683,6 +691,28 @@ TEST(missed_canary, the_class_waits_for_a_broker_that_is_down_until_it_is_forgot
         EXPECT_EQ(list_classes(t, A).classes.count, 1);
         team_stop(t);
     }
+}
+
+TEST(missed_canary, with_a_java_name_server_the_class_remembers_a_broker_that_lacks_it)
+{
+    has_java_name_server = true;
+    for (int has_learned = 0; has_learned < 2; has_learned++) {
+        struct team *t = team_start(2, 1, "subscriptionClassReservedMillis=60000");
+        world_topic_at(t->world, A, "L", 1, "");
+        run_canary_without_b(t);
+        sim_run_for(t->world->sim, 12000);
+        if (has_learned) run_with_stable_class(t, 30);
+        world_stop_broker(t->world, B);
+        restart(t, A);
+        run_with_stable_class(t, 200);
+        EXPECT_EQ(list_classes(t, A).classes.count, has_learned ? 1 : 2);
+        world_start_broker(t->world, B);
+        run_with_stable_class(t, 200);
+        EXPECT_EQ(count_inherited(t), SENT);
+        EXPECT_EQ(list_classes(t, A).classes.count, 1);
+        team_stop(t);
+    }
+    has_java_name_server = false;
 }
 
 TEST(missed_canary, the_class_waits_for_a_broker_without_consumers_only_if_it_has_the_topic)

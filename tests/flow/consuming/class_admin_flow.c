@@ -442,6 +442,20 @@ TEST(class_static, a_new_class_starts_in_the_segment_of_the_slowest)
     team_stop(t);
 }
 
+TEST(class_static, a_vip_commit_of_a_disconnected_neighbor_reaches_no_segment)
+{
+    struct team *t = start_static();
+    struct caller *vip = caller_open(t->world->sim, t->world->client_loop, "10.0.0.3", 10909);
+    team_leave(t, FAST);
+    commit_static(vip, 3);
+    expect_offset(t, SLOW, "1");
+    commit_static(vip, SECOND_SEGMENT + 1);
+    sim_run_for(t->world->sim, 1000);
+    expect_offset(t, SLOW, "1");
+    caller_close(vip);
+    team_stop(t);
+}
+
 TEST(class_static, a_group_that_leaves_isolate_continues_in_the_segment_of_the_slowest)
 {
     struct team *t = start_static();

@@ -1062,3 +1062,59 @@ TEST(classes, a_vip_commit_of_a_client_without_its_main_connection_skips_nothing
     consumer_leave(&neighbor);
     flow_stop(f);
 }
+
+static void commit_by(struct class_consumer *c, int64_t offset)
+{
+    struct update_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("A"), .commit_offset = offset};
+    EXPECT_EQ(consumer_request(c, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL),
+              0);
+}
+
+/* Leaves y0 and y1 pulled by the neighbor, but not committed. */
+static void pull_without_commit(struct class_consumer *neighbor)
+{
+    struct pull_header pull = {
+        .consumer_group = SLICE("G"), .topic = SLICE("A"), .max_msg_nums = 32};
+    consumer_poll(neighbor);
+    classes_send(neighbor->flow, "A", 0, "y0");
+    classes_send(neighbor->flow, "A", 0, "y1");
+    EXPECT_EQ(consumer_request(neighbor, REQUEST_PULL_MESSAGE, &pull_kind, &pull, NULL), 0);
+    neighbor->offsets[0][0] = -1;
+}
+
+TEST(classes, a_vip_commit_counts_only_when_a_neighbor_would_be_back)
+{
+    for (int waits = 0; waits < 2; waits++) {
+        struct flow *f = classes_flow_start(NULL);
+        struct class_consumer other = consumer_join(f, "other", "A:x");
+        struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
+        struct class_consumer vip = {f,
+                                     caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT - 2)};
+        commit_by(&vip, 0);
+        sim_run_for(f->sim, 50000);
+        pull_without_commit(&neighbor);
+        consumer_leave(&other);
+        if (waits) sim_run_for(f->sim, 50000);
+        commit_by(&vip, 1);
+        commit_on_vip_channel(f, 2); /* A new connection may be that of a client that was frozen. */
+        assert_string_equal(consumer_poll(&neighbor), waits ? "y1" : "y0 y1");
+        consumer_leave(&vip);
+        consumer_leave(&neighbor);
+        flow_stop(f);
+    }
+}
+
+TEST(classes, a_restarted_broker_knows_that_two_classes_share_a_host)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer other = consumer_join(f, "other", "A:x");
+    consumer_leave(&other);
+    flow_restart(f);
+    struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
+    pull_without_commit(&neighbor);
+    commit_on_vip_channel(f, 2);
+    assert_string_equal(consumer_poll(&neighbor), "y0 y1");
+    consumer_leave(&neighbor);
+    flow_stop(f);
+}
