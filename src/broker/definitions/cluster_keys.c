@@ -3,8 +3,7 @@
 #include "auth/guard.h"
 #include "base/backoff.h"
 #include "broker/cluster_client.h"
-#include "broker/definitions/definitions.h"
-#include "broker/definitions/home.h"
+#include "broker/definitions/state.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/replicated/table.h"
@@ -122,7 +121,9 @@ static void on_fetched(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct broker *b = ctx;
     struct cluster_keys *keys = feature_cluster_keys(b);
+    size_t count = keys->by_id.count;
     if (!e) e = take_keys(keys, reply->frame);
+    if (keys->by_id.count > count) pending_retry_now(feature_definitions(b));
     if (e) snprintf(keys->failure, sizeof keys->failure, "; the last attempt: %s", err_text(e));
     err_free(e);
     if (!keys->is_stopped) timer_start(b->tasks, &keys->fetch, 0);

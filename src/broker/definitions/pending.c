@@ -92,6 +92,18 @@ bool pending_has_any(struct broker_definitions *d)
     return false;
 }
 
+void pending_retry_now(struct broker_definitions *d)
+{
+    const struct map_entry *entry;
+    EACH_KIND(d, k) {
+        for (size_t at = 0; (entry = map_next(&k->pending, &at));) {
+            struct pending *p = entry->value;
+            if (p->retry_ms) p->retry_ms = definitions_now(d);
+        }
+    }
+    definitions_wake(d);
+}
+
 /* On a full disk, a deletion must still take effect, and the shard must still start. */
 static bool awaits_save(const struct broker_definitions *d, const struct pending *p)
 {

@@ -174,6 +174,9 @@ bool pending_has_any(struct broker_definitions *d);
 /* Applies some definitions. Returns false if more can be applied soon. */
 bool pending_step(struct broker_definitions *d);
 
+/* Ends the pause of the definitions that could not be applied. */
+void pending_retry_now(struct broker_definitions *d);
+
 void pending_done(struct kind_state *k);
 
 /* --- late_deletion.c --- */
