@@ -323,6 +323,7 @@ TEST(barrier, a_group_without_etcd_does_not_take_a_new_group_for_a_removed_one)
     move_to(m, "\"broker-a\":1,\"broker-b\":1");
     kinds_cut_off(m, B);
     managed_start(m, C);
+    managed_settle(m);
     move_to(m, "\"broker-a\":1,\"broker-b\":1,\"broker-c\":1");
     send_to(managed_flow(m, C), 0, "a1");
     move_to(m, "\"broker-b\":1");
