@@ -44,6 +44,7 @@ struct dedup_send {
     enum store_wait wait;
     struct dedup_attempt attempt; /* Of a commit: that of its half message. */
     int64_t begun_ms;             /* monotonic; when the request came in */
+    uint64_t received_bytes;      /* of its connection so far; 0 if unknown */
     bool may_reuse_ids; /* Its client may keep a message object's id from one send to the next. */
     bool is_half, is_commit, is_from_check, is_oneway;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */

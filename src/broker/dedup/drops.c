@@ -55,8 +55,9 @@ static void add_drop(struct broker *b, const struct dedup_send *send, const stru
     const struct dedup_drop *earlier = dedup_drops_find_earlier(b, send, item);
     const struct dedup_item *named = item->twin && item->twin->is_duplicate ? item->twin : item;
     struct slice properties = item->content.properties;
-    struct dedup_drop drop = {send->topic->number, item->key.hash, send->attempt,
-                              earlier ? earlier->count + 1 : 1, tasks_mono_ms(b->tasks)};
+    struct dedup_drop drop = {send->topic->number,     item->key.hash,
+                              send->attempt,           earlier ? earlier->count + 1 : 1,
+                              tasks_mono_ms(b->tasks), send->received_bytes};
     char client[ADDR_TEXT_MAX];
     copy_text(properties_get(properties, SLICE("UNIQ_KEY")), drop.message_id);
     if (named->unique_key_bytes) {

@@ -12,8 +12,9 @@ enum { DEDUP_DROPS_MAX = 4096, DEDUP_DROP_TEXT = 80 };
 struct dedup_drop {
     uint64_t topic_number, hash;
     struct dedup_attempt attempt;
-    int64_t count;      /* of the drops in a row that this client had with this key */
-    int64_t dropped_ms; /* monotonic; its reply was not written earlier */
+    int64_t count;           /* of the drops in a row that this client had with this key */
+    int64_t dropped_ms;      /* monotonic; its reply was not written earlier */
+    uint64_t received_bytes; /* of its connection by then */
     char message_id[DEDUP_DROP_TEXT], first_id[DEDUP_DROP_TEXT];
     char dedup_id[DEDUP_DROP_TEXT]; /* empty if the message id and the content decided */
 };

@@ -150,6 +150,14 @@ bool dedup_is_known_as_reused(const struct dedup_send *send, struct dedup_item *
     return item->is_new;
 }
 
+/* Within one millisecond, the send was there already if its connection has received nothing since.
+ */
+static bool arrived_before_drop(const struct dedup_send *send, const struct dedup_drop *drop)
+{
+    if (send->begun_ms != drop->dropped_ms) return send->begun_ms < drop->dropped_ms;
+    return send->received_bytes && send->received_bytes == drop->received_bytes;
+}
+
 bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struct dedup_item *item,
                     const struct dedup_attempt *stored, int64_t log_offset)
 {
@@ -157,8 +165,8 @@ bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struc
     const struct dedup_drop *drop = dedup_drops_find_earlier(b, send, item);
     bool is_later = drop && drop->attempt.arrival_ms >= stored->arrival_ms;
     const struct dedup_attempt *last = is_later ? &drop->attempt : stored;
-    bool is_unanswered = dedup_arrived_before_reply(b, log_offset) ||
-                         (is_later && send->begun_ms < drop->dropped_ms);
+    bool is_unanswered =
+        dedup_arrived_before_reply(b, log_offset) || (is_later && arrived_before_drop(send, drop));
     bool is_retry = send->is_commit ? may_be_one_transaction(b, send, stored)
                                     : has_reason_to_retry(b, send, last, is_unanswered);
     if (!is_retry) mark_reused(send, item);

@@ -9,6 +9,7 @@
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "rpc/conn_facts.h"
 
 #include <stdlib.h>
 
@@ -143,6 +144,8 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
         .may_reuse_ids = dedup_may_reuse_ids(call),
         .is_oneway = call->oneway,
     };
+    if (out->may_reuse_ids && rpc_conn_open(call->conn))
+        out->received_bytes = rpc_conn_facts(call->conn).totals.bytes_in;
     if (!h->batch && call->code != REQUEST_SEND_BATCH_MESSAGE) {
         read_single(b, out, &m);
     } else {

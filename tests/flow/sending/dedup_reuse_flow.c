@@ -213,6 +213,23 @@ TEST(dedup_reuse, retries_that_were_held_up_behind_a_dropped_one_are_dropped)
     replicas_stop(replicas);
 }
 
+TEST(dedup_reuse, retries_that_are_read_together_after_a_freeze_are_dropped)
+{
+    struct flow *f = start_with_window(NULL);
+    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 0), 1000), 0);
+    reconnect(f);
+    sim_process_freeze(f->process, true);
+    begin_tick(f->caller, 1000);
+    int32_t last = begin_tick(f->caller, 2000);
+    sim_run_for(f->sim, 20);
+    sim_process_freeze(f->process, false);
+    EXPECT_EQ(reply_code(f, last, 1000), 0);
+    int32_t next = begin_tick(f->caller, 3000); /* It follows a reply, however soon. */
+    EXPECT_EQ(reply_code(f, next, 1000), 0);
+    EXPECT_EQ(count_stored(f), 2);
+    flow_stop(f);
+}
+
 TEST(dedup_reuse, an_error_or_a_late_reply_excuses_a_retry)
 {
     struct replicas *replicas = replicas_found(start_with_window(NULL));
