@@ -249,6 +249,16 @@ static void end_request(struct name_server *s, enum stage stage, bool was_answer
     end_rounds(&s->waiting[stage], false);
 }
 
+/* A name server that tells its version also remembers the broker groups that are down. */
+static bool is_remembered(const struct registration *r)
+{
+    LIST_EACH(&r->servers, node) {
+        const struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        if (s->registered && s->watched.version[0]) return true;
+    }
+    return false;
+}
+
 /* Takes e. */
 static void take_outcome(struct name_server *s, err_t e, const struct rpc_reply *reply, bool has_all_topics)
 {
@@ -258,6 +268,7 @@ static void take_outcome(struct name_server *s, err_t e, const struct rpc_reply 
     if (!e && has_all_topics) s->conn_id = rpc_peer_conn_id(s->peer);
     name_server_watch_note(&s->watched, reply);
     log_outcome(s, e);
+    if (b) broker_name_servers(b)->know_absent_groups = is_remembered(s->owner);
     err_free(e);
 }
 
@@ -795,15 +806,6 @@ bool registration_is_known(const struct registration *r)
     LIST_EACH(&r->servers, node)
         if (LIST_OWNER(node, struct name_server, node)->registered) return true;
     return r->is_withdrawn || !has_name_servers(r);
-}
-
-bool registration_is_remembered(const struct registration *r)
-{
-    LIST_EACH(&r->servers, node) {
-        const struct name_server *s = LIST_OWNER(node, struct name_server, node);
-        if (s->registered && s->watched.version[0]) return true;
-    }
-    return false;
 }
 
 static void on_unregistered(void *ctx, err_t e, const struct rpc_reply *reply)

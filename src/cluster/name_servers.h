@@ -22,6 +22,7 @@ struct name_servers {
     size_t count;
     uint64_t last_rank;
     bool is_closed;
+    bool know_absent_groups; /* A broker learns that from its registrations. */
 };
 
 /* Uses these addresses, separated by semicolons, from now on. Not from within a lookup's `done`. */

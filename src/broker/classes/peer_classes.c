@@ -6,8 +6,6 @@
 #include "base/log.h"
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
-#include "broker/feature.h"
-#include "broker/registration.h"
 #include "broker/replicated/replicated.h"
 #include "broker/topic_peers.h"
 #include "codec/remoting/requests.h"
@@ -141,7 +139,7 @@ static bool cannot_learn(const struct class_group *group, const struct class_lis
 static bool must_remember_peers(const struct broker *b)
 {
     bool has_etcd = definitions_are_managed(b) && replicated_is_on(b);
-    return !has_etcd && !registration_is_remembered(feature_registration(b));
+    return !has_etcd && !broker_name_servers(b)->know_absent_groups;
 }
 
 /* `list` is NULL for a broker that has no classes at all. */

@@ -1118,3 +1118,25 @@ TEST(classes, a_restarted_broker_knows_that_two_classes_share_a_host)
     consumer_leave(&neighbor);
     flow_stop(f);
 }
+
+TEST(classes, a_class_remembers_256_hosts)
+{
+    for (int hosts = 256; hosts <= 257; hosts++) {
+        struct flow *f = classes_flow_start(NULL);
+        struct loop *first = f->client_loop;
+        for (int i = 0; i < hosts; i++) {
+            char ip[32];
+            snprintf(ip, sizeof ip, "10.1.%d.%d", i / 100, i % 100 + 1);
+            if (i) f->client_loop = sim_loop_new(sim_process_new(f->sim, ip));
+            struct class_consumer other = consumer_join(f, "other", "A:x");
+            consumer_leave(&other);
+        }
+        f->client_loop = first;
+        struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
+        pull_without_commit(&neighbor);
+        commit_on_vip_channel(f, 1);
+        assert_string_equal(consumer_poll(&neighbor), hosts == 256 ? "y0 y1" : "y1");
+        consumer_leave(&neighbor);
+        flow_stop(f);
+    }
+}
