@@ -9,9 +9,10 @@
 
     suite.main()
 
-Usage of a suite: SUITE BINARY [--quick] [PART_OF_A_NAME...]. Each case gets the path of the server
-and an empty temporary directory, which is kept if the case fails. Processes that a case started
-through kit.skylark are ended after it. It fails if a server ended unexpectedly (see kit.exits).
+Usage of a suite: SUITE BINARY [--quick] [--without=NAME] [PART_OF_A_NAME...]. Each case gets the
+path of the server and an empty temporary directory, which is kept if the case fails. Processes that
+a case started through kit.skylark are ended after it. It fails if a server ended unexpectedly (see
+kit.exits).
 """
 
 import functools
@@ -57,7 +58,9 @@ def heavy_case(function):
 
 
 def is_selected(name):
-    parts = [word for word in sys.argv[2:] if word != "--quick"]
+    if f"--without={name}" in sys.argv:
+        return False
+    parts = [w for w in sys.argv[2:] if w != "--quick" and not w.startswith("--without=")]
     is_named = not parts or any(part in name for part in parts)
     return is_named and (not IS_QUICK or name in quick_names)
 

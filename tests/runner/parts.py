@@ -53,8 +53,13 @@ def queues(plan):
 
 
 def limits(plan):
-    options = {"cores": 0.5, "seconds": plan.pick(10, 600, 3600)}
-    yield plan.suite("limits/run", "limits/run", *plan.quick, needs=JARS, offline=True, **options)
+    """A new leader must load its tables before the others elect again, so that case runs alone."""
+    takeover = "a_follower_takes_over_a_large_table"
+    options = {"cores": 0.5, "seconds": plan.pick(10, 600, 3600), "needs": JARS, "offline": True}
+    yield plan.suite("limits/run", "limits/run", *plan.quick, f"--without={takeover}", **options)
+    if plan.is_full:
+        options |= {"kind": Kind.ALONE, "seconds": 30}
+        yield plan.suite("limits/takeover", "limits/run", takeover, **options)
 
 
 def mqtt(plan):
