@@ -64,6 +64,14 @@ public class PageViews {
         throw new AssertionError("the job counted nothing");
     }
 
+    /** Streams closes idle windows on a second thread, which must not meet the first views. */
+    static void awaitLastProbe(DefaultLitePullConsumer counts) {
+        List<String> closed;
+        do {
+            closed = poll(counts, WINDOW_MS + 2000);
+        } while (!closed.isEmpty());
+    }
+
     /** Returns the counts that the job must report. */
     static List<String> sendViews(DefaultMQProducer producer) throws Exception {
         long start = System.currentTimeMillis() / WINDOW_MS * WINDOW_MS;
@@ -103,6 +111,7 @@ public class PageViews {
         RocketMQStream job = job();
         job.start();
         awaitJob(producer, counts);
+        awaitLastProbe(counts);
         List<String> expected = sendViews(producer);
         List<String> found = readCounts(counts, expected.size());
         job.stop();
