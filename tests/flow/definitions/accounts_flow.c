@@ -375,24 +375,16 @@ TEST(managed_accounts, a_record_that_was_changed_in_etcd_is_not_applied)
 }
 
 /* No request of this release deletes a key or the settings, so the record is written directly. A
- * NULL spec gives a tombstone. Group B lists etcd again, because it has missed a change of A. */
+ * NULL spec gives a tombstone. Both groups list etcd again, because the write has no head. */
 static void put_record(struct managed *m, const char *key, const char *spec)
 {
     struct buf text = BUF_EMPTY;
     long long stamp = tasks_wall_ms(rpc_tasks(managed_flow(m, A)->loop)) * 1000;
-    char user[32];
-    snprintf(user, sizeof user, "u%lld", stamp);
     if (spec)
         buf_printf(&text, "{\"id\":%lld,\"changed\":%lld,\"spec\":%s}", stamp, stamp, spec);
     else
         buf_printf(&text, "{\"deleted\":%lld}", stamp);
-    sim_partition(m->sim, managed_leader(m, B)->ip, MANAGED_ETCD_IP, RECOVERY_MS);
-    fake_etcd_stop(m->etcd);
     fake_etcd_put(m->etcd, slice_text(key), buf_slice(&text));
-    fake_etcd_start(m->etcd);
-    sim_run_for(m->sim, RECOVERY_MS / 4);
-    add_user(m, A, user);
-    sim_heal(m->sim);
     sim_run_for(m->sim, RECOVERY_MS);
     buf_done(&text);
 }
