@@ -42,8 +42,9 @@ static bool may_be_neighbor(struct broker *b, const struct class_request *reques
     addr_format_ip(rpc_conn_remote(request->conn), host);
     for (size_t i = 0; group && i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
-        if (class->set->id == found->class_id || !map_get(&class->hosts, slice_text(host)))
-            continue;
+        bool may_have_host =
+            class->hosts.count == CLASS_NAMES_MAX || map_get(&class->hosts, slice_text(host));
+        if (class->set->id == found->class_id || !may_have_host) continue;
         int64_t away_ms = tasks_mono_ms(b->tasks) - class->left_ms;
         if (open_ms < CLASS_RECONNECT_MS || away_ms < CLASS_RECONNECT_MS) return true;
     }

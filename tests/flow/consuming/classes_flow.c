@@ -1135,7 +1135,7 @@ TEST(classes, a_class_remembers_256_hosts)
         struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
         pull_without_commit(&neighbor);
         commit_on_vip_channel(f, 1);
-        assert_string_equal(consumer_poll(&neighbor), hosts == 256 ? "y0 y1" : "y1");
+        assert_string_equal(consumer_poll(&neighbor), "y0 y1");
         consumer_leave(&neighbor);
         flow_stop(f);
     }
