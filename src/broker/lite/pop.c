@@ -381,6 +381,7 @@ static int32_t park(struct lite_poll *p)
     }
     if (left_ms > HOLD_MAX_MS) left_ms = HOLD_MAX_MS;
     enter(p, lite_client_get(l, p->header->client_id));
+    p->call->held = true;
     list_add(rpc_conn_waiting(p->call->conn), &p->waiter.in_conn);
     hold_park(&b->hold, &p->waiter, tasks_mono_ms(b->tasks) + left_ms);
     return PARKED;

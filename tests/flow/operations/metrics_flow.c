@@ -555,6 +555,31 @@ TEST(watch, with_an_access_log_each_answer_is_a_line)
     flow_stop(f);
 }
 
+static void pop_lite_and_wait(struct flow *f)
+{
+    struct pop_lite_header h = {
+        .client_id = SLICE("c"), .consumer_group = SLICE("G"), .topic = SLICE("P"), .max_msg_num = 1, .invisible_time = 10000,
+        .poll_time = 5000, .born_time = tasks_wall_ms(rpc_tasks(f->loop)),
+    };
+    answer_free(caller_reply(f->caller, caller_request(f->caller, REQUEST_POP_LITE_MESSAGE, &pop_lite_kind, &h, SLICE("")), 6000));
+}
+
+TEST(watch, a_waiting_lite_pop_is_not_slow)
+{
+    const char *const settings[] = {"accessLogEnable=true", "enableLmq=true", "enableMultiDispatch=true", NULL};
+    const char *group = "{\"groupName\":\"G\",\"attributes\":{\"+lite.bind.topic\":\"P\"}}";
+    struct flow *f = flow_start(settings);
+    struct buf text = BUF_EMPTY;
+    flow_make_topic_with(f, "P", 1, "+message.type=LITE");
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group, NULL), RESPONSE_SUCCESS);
+    const char *log = log_of(f, pop_lite_and_wait, &text);
+    EXPECT(strstr(log, "access.request request=POP_LITE_MESSAGE response=POLLING_TIMEOUT"));
+    EXPECT(strstr(log, "held=true"));
+    EXPECT(!strstr(log, "request.slow"));
+    buf_done(&text);
+    flow_stop(f);
+}
+
 TEST(watch, names_of_codes_are_those_of_the_lists_and_unknown_ones_are_numbers)
 {
     char text[16];
