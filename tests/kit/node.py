@@ -22,7 +22,10 @@ class Node:
 
     def __init__(self, binary, directory, settings=(), *, waits=True, console=False):
         self.binary = binary
-        self.process = skylark.server(binary, directory, settings, console).start()
+        self.process = skylark.server(binary, directory, settings, console)
+        if not waits:
+            self.process.boot_line = ""
+        self.process.start()
         self.namesrv, self.broker = self.process.namesrv, self.process.broker
         self.caller = remoting.Caller(self.process.broker_port)
         if waits:

@@ -83,6 +83,8 @@ started = []   # processes of this program, for end_all()
 class Process:
     """One program with its log; started by start(), ended by stop() or kill()."""
 
+    boot_line = ""   # start() also waits for this output
+
     def __init__(self, command, ports, log, env=None):
         self.command, self.ports, self.log, self.env, self.child = [str(c) for c in command], ports, log, env, None
 
@@ -99,10 +101,15 @@ class Process:
             started.append(self)
 
     def start(self, seconds=30):
+        log = pathlib.Path(self.log)
+        earlier_bytes = log.stat().st_size if log.exists() else 0
         self.start_unwatched()
         try:
             for port in self.ports:
                 wait_for(f"port {port} of {self.command[0]}", lambda: self.child.poll() is not None or answers(port), seconds)
+            if self.boot_line:
+                wait_for(f"{self.boot_line!r} in {log}",
+                         lambda: self.child.poll() is not None or self.boot_line.encode() in log.read_bytes()[earlier_bytes:], seconds)
         except TimeoutError:
             self.kill()
             raise
@@ -178,6 +185,7 @@ def server(binary, folder, more=(), console=False):
     console_port = namesrv_port + 3
     command += ["--set", f"consoleListenPort={console_port}" if console else "consoleEnable=false"]
     process = Process(command, [namesrv_port, broker_port, *([console_port] if console else [])], folder / "server.log")
+    process.boot_line = "] boot success"   # The ports open before the broker has registered.
     process.console_port, process.console = console_port, f"http://{HOST}:{console_port}"
     process.grpc_port, process.remoting_port = namesrv_port + 1, namesrv_port + 2
     process.namesrv, process.broker = f"{HOST}:{namesrv_port}", f"{HOST}:{broker_port}"
