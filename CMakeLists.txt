@@ -38,6 +38,8 @@ if(SKYLARK_FUZZ AND CMAKE_BUILD_TYPE STREQUAL Debug)
   # The last option allows NULL + 0, as gcc's sanitizer does.
   add_compile_options(-fsanitize-coverage=inline-8bit-counters,pc-table -O1 -gline-tables-only
     -fno-delete-null-pointer-checks)
+  # The simpler instruction selector saves a sixth of the compile time.
+  add_compile_options("SHELL:-mllvm -fast-isel")
 elseif(SKYLARK_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link -O1 -gline-tables-only)
 endif()

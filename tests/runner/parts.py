@@ -3,6 +3,7 @@
 import re
 
 from runner.c_tests import flow, unit
+from runner.builds import COMPILER_ENV
 from runner.client_parts import interop, java, sdks, security
 from runner.fetches import CLIENTS, GO, JARS, PROMTOOL, RELEASES
 from runner.job import CORES, ROOT, Job, Kind
@@ -22,7 +23,7 @@ MODELS = {
 
 
 def lint(plan):
-    env = {"ANALYZER_NODES": plan.amount("ANALYZER_NODES", 0, 10000, 225000)}
+    env = COMPILER_ENV | {"ANALYZER_NODES": plan.amount("ANALYZER_NODES", 0, 10000, 225000)}
     yield batch("lint/sources", "tools/lint", cores=CORES, seconds=800, env=env, needs=GO)
     inputs = ["tests/lint/run", "tools/lint*", "tools/lint-web/*", "tools/ruff.toml", ".clang-*"]
     command = "tests/lint/run", "tools/lint"
