@@ -100,7 +100,8 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "check_allocation",
          .remedy = "A rebalance takes up to 20 s. If this lasts, check the consumers' "
                    "allocation strategies and name server addresses, and restart the one that "
-                   "should have the queue"},
+                   "should have the queue. Subscription classes that share a host need "
+                   "vipChannelEnabled=false"},
     [CAUSE_QUEUES_SHARED] =
         {.name = "queues_with_several_consumers",
          .remedy_name = "check_allocation",
