@@ -75,7 +75,7 @@ int64_t offsets_query_pulled(const struct offsets *o, struct slice topic, struct
 #define OFFSETS_NEVER INT64_MAX
 
 /* Returns the wall-clock time since which the group consumes the topic, or OFFSETS_NEVER. The first
- * commit records it. Offsets that were stored without it count as older than any message. */
+ * offset query or commit records it. Offsets stored without it count as older than any message. */
 int64_t offsets_since(const struct offsets *o, struct slice topic, struct slice group);
 /* Lowers that time to `since_ms`. Retry topics and light queues have no such time. */
 void offsets_note_since(struct offsets *o, struct slice topic, struct slice group, int64_t since_ms);

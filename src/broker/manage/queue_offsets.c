@@ -53,8 +53,16 @@ static bool starts_at_time(struct broker *b, const struct group_queue *queue)
     return members && members->from == FROM_TIMESTAMP && !topic_name_is_retry(queue->topic);
 }
 
-/* Only a queue's beginning is ever answered: a later offset would override a consumer that is set to
- * start at the first message. */
+/* Returns the connected consumers that share this queue's topic, or NULL. */
+static struct member_group *find_subscribers(struct broker *b, const struct group_queue *queue)
+{
+    struct member_group *members = members_consumers(&b->members, classes_group_name(b, queue->group));
+    if (!members || members->model != MODEL_CLUSTERING || !later_queues_covers_topic(b, queue->topic)) return NULL;
+    return members_subscription(members, queue->topic) ? members : NULL;
+}
+
+/* An offset after the queue's beginning is answered only to consumers that would start at the end:
+ * it would override any other start setting. */
 static void answer_without_offset(struct broker *b, struct call *call, const struct group_queue *queue)
 {
     int64_t min = store_min_offset(b->store, queue->topic, queue->queue_id);
@@ -64,9 +72,17 @@ static void answer_without_offset(struct broker *b, struct call *call, const str
      * would skip a message that arrives between its two requests. */
     if (max == min && is_being_consumed(b, queue)) takes_all = true;
     if (!takes_all && max > min) takes_all = later_queues_start(b, queue, min + 1) <= min;
+    const struct member_group *members = find_subscribers(b, queue);
+    bool starts_at_end = members && members->from == FROM_LAST_OFFSET;
+    int64_t start = takes_all ? min : starts_at_end ? later_queues_start(b, queue, max) : max;
     if (disk_again(b, call)) return;
-    if (takes_all) reply_offset(call, min);
-    else if (max > min && later_queues_must_wait(b, queue)) wait_for_peers(b, call, queue->topic);
+    if (!takes_all && max > min && later_queues_must_wait(b, queue)) {
+        wait_for_peers(b, call, queue->topic);
+        return;
+    }
+    /* The group begins now, though its first commit may come much later. */
+    if (members) offsets_note_since(b->offsets, queue->topic, queue->group, tasks_wall_ms(b->tasks));
+    if (takes_all || start < max) reply_offset(call, start);
     else call_fail(call, err_new(ERR_NOT_FOUND, "Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first"));
 }
 

@@ -296,6 +296,42 @@ static void join(struct team *t, int slot, const char *tags, int32_t model)
     team_join(t, slot, (struct consumer){.topic = "L", .tags = tags, .model = model});
 }
 
+/* The Java client commits for the first time 10 s after its start, and never in an empty queue. */
+TEST(later_queues, a_group_that_has_not_committed_yet_skips_nothing_on_a_new_broker)
+{
+    struct team *t = start();
+    join(t, 0, "*", MODEL_CLUSTERING);
+    EXPECT_EQ(query(t->members[0].links[A], "G", 0), 0);
+    world_topic_at(t->world, B, "L", 1, "");
+    send_backlog(t, B, 0);
+    commit(link_to(t, A), "G", 0);
+    EXPECT_EQ(query(t->members[0].links[B], "G", 0), 0);
+    team_stop(t);
+}
+
+TEST(later_queues, a_consumer_that_ends_before_its_first_commit_leaves_no_gap)
+{
+    struct team *t = start();
+    send_backlog(t, A, 0);
+    join(t, 0, "*", MODEL_CLUSTERING);
+    EXPECT_EQ(query(t->members[0].links[A], "G", 0), -RESPONSE_QUERY_NOT_FOUND);
+    team_leave(t, 0);
+    send_backlog(t, A, 0);
+    join(t, 1, "*", MODEL_CLUSTERING);
+    EXPECT_EQ(query(t->members[1].links[A], "G", 0), SENT);
+    team_stop(t);
+}
+
+TEST(later_queues, a_query_about_a_topic_that_the_group_does_not_consume_starts_nothing)
+{
+    struct team *t = start();
+    team_join(t, 0, (struct consumer){.topic = "T", .tags = "*", .model = MODEL_CLUSTERING});
+    EXPECT_EQ(query(link_to(t, A), "G", 0), 0);
+    send_backlog(t, A, 0);
+    EXPECT_EQ(query(link_to(t, A), "G", 0), -RESPONSE_QUERY_NOT_FOUND);
+    team_stop(t);
+}
+
 TEST(later_queues, a_connected_broadcasting_consumer_is_sent_back_once)
 {
     struct team *t = start();
