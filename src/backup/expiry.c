@@ -1,6 +1,8 @@
 /* Deletes the objects that no kept point needs, and finds the points that may go next. */
 #include "backup/writer_state.h"
 
+#include "store/clock_step.h"
+
 enum { DELETIONS_MAX = 8, ROUNDS_PER_RESERVED_TIME = 24, SWEEPS_PER_FULL_SWEEP = 48 };
 
 static void list_more(struct backup_writer *w, const char *after);
@@ -51,6 +53,7 @@ static void search_oldest(struct backup_writer *w)
         .high = x->view.number,
         .time_ms = tasks_wall_ms(w->tasks) - reserved_ms(w),
     };
+    if (x->search.time_ms < store_clock_stepped_ms(w->store)) return;
     x->is_running = x->search.low <= x->search.high && x->view.oldest_ms <= x->search.time_ms;
     if (x->is_running) point_search_start(&x->search);
 }

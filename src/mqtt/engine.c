@@ -21,6 +21,7 @@ struct mqtt_engine *mqtt_engine_new(const struct mqtt_engine_options *options)
     engine->tasks = options->tasks;
     engine->config = options->config;
     engine->journal_record_max_bytes = options->journal_record_max_bytes;
+    engine->clock_stepped_ms = options->clock_stepped_ms;
     engine->replaying = true;
     engine->filters = filter_tree_new();
     engine->retained = retained_set_new();

@@ -118,6 +118,7 @@ struct mqtt_engine_options {
     struct tasks *tasks;
     const struct config_mqtt *config; /* Outlives the engine. */
     size_t journal_record_max_bytes;  /* At least 4096. Longer entries span records. */
+    int64_t clock_stepped_ms;         /* When a start last accepted a step of the clock, or 0. */
     uint64_t seed;
 };
 

@@ -125,3 +125,10 @@ int64_t server_clock_from_client(struct tasks *tasks, int64_t sent_ms, int64_t t
     if (skew_ms > CLIENT_SKEW_MAX_MS || skew_ms < -CLIENT_SKEW_MAX_MS) return time_ms;
     return clamped_minus(time_ms, ignored_ms);
 }
+
+int64_t server_clock_count_from_ms(int64_t since_ms, int64_t lifetime_ms, int64_t stepped_ms,
+                                   int64_t start_ms)
+{
+    if (since_ms < stepped_ms) since_ms = stepped_ms;
+    return clamped_plus(since_ms, lifetime_ms) <= start_ms ? start_ms : since_ms;
+}

@@ -5,6 +5,8 @@
 #include "base/log.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
+#include "os/server_clock.h"
+#include "store/clock_step.h"
 
 enum { ROUND_PAUSE_MS = 500, SKIP_WAIT_MS = 60000 };
 
@@ -17,8 +19,11 @@ bool heir_is_enabled(const struct class_group *group)
 
 int64_t class_unused_since_ms(const struct subscription_class *class)
 {
+    const struct broker *b = class_broker(class);
     bool is_later = class->needed_ms > class->seen_ms && heir_is_enabled(class->group);
-    return is_later ? class->needed_ms : class->seen_ms;
+    return server_clock_count_from_ms(is_later ? class->needed_ms : class->seen_ms,
+                                      b->cfg->broker.class_reserved_ms,
+                                      store_clock_stepped_ms(b->store), b->start_ms);
 }
 
 /* --- who is the heir --- */

@@ -5,6 +5,8 @@
 
 #include "base/log.h"
 #include "broker/retention/retention.h"
+#include "os/server_clock.h"
+#include "store/clock_step.h"
 
 #include <stdlib.h>
 
@@ -72,8 +74,10 @@ static bool look_at(struct lite_cleaning *c, struct slice queue)
     bool unreadable = last_ms < 0 && store_min_offset(b->store, queue, 0) < max;   /* which does not make it old */
     if (store_is_cold(b->store)) return false;
     if (unreadable) return true;
+    int64_t ttl_ms = (int64_t)minutes * 60000;
+    if (last_ms >= 0) last_ms = server_clock_count_from_ms(last_ms, ttl_ms, store_clock_stepped_ms(b->store), b->start_ms);
     int64_t silent_ms = tasks_wall_ms(b->tasks) - last_ms;
-    if (silent_ms < b->cfg->broker.lite_min_ttl_ms || silent_ms <= (int64_t)minutes * 60000) return true;
+    if (silent_ms < b->cfg->broker.lite_min_ttl_ms || silent_ms <= ttl_ms) return true;
     log_debug("lite.expired queue=\"%.*s\" silent_ms=%lld", SLICE_ARG(queue), (long long)silent_ms);
     lite_delete_queue(c->lite, parent, queue);
     c->deleted++;

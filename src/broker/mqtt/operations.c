@@ -6,6 +6,7 @@
 #include "broker/quota/rates.h"
 #include "broker/mqtt/retained_quota.h"
 #include "codec/mqtt/topic.h"
+#include "store/clock_step.h"
 #include "store/replica.h"
 
 enum { JOURNAL_RECORD_MAX_BYTES = 256 << 10 };
@@ -112,6 +113,7 @@ struct mqtt_engine *mqtt_create_engine(struct mqtt_state *host, const struct con
         .host = operations,
         .ctx = host,
         .tasks = b->tasks,
+        .clock_stepped_ms = store_clock_stepped_ms(b->store),
         .config = config,
         .journal_record_max_bytes = (size_t)journal_record_limit(b),
         .seed = random_u64(&b->random),

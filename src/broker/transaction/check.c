@@ -267,7 +267,10 @@ static enum deed deed_for(struct transactions *t, const struct half *half)
     int64_t age_ms = clamped_minus(tasks_wall_ms(t->broker->tasks), half->first_store_ms);
     int64_t immune_ms = half->immunity_ms >= 0 ? half->immunity_ms : cfg->broker.transaction_timeout_ms;
     int64_t longest_ms = (cfg->store.clean_reserved_hours ? cfg->store.clean_reserved_hours : 1) * HOUR_MS;
-    if (half->checks >= cfg->broker.transaction_check_max || age_ms > longest_ms) return GIVE_UP;
+    int64_t uptime_ms = tasks_wall_ms(t->broker->tasks) - t->broker->start_ms;
+    if (half->checks >= cfg->broker.transaction_check_max) return GIVE_UP;
+    /* Age from before the start may be a step of the clock. A check also copies the record, which retention is about to delete. */
+    if (age_ms > longest_ms) return uptime_ms > longest_ms ? GIVE_UP : ASK;
     if (age_ms > immune_ms || age_ms < 0) return ASK;   /* negative: our clock was set back */
     int64_t behind_max = BEHIND_MAX + BEHIND_OPEN * (int64_t)t->halves.count;
     return t->halves.next - half->queue_offset > behind_max ? PUT_BACK : LEAVE;

@@ -11,6 +11,7 @@
 #include "mqtt/state/limits.h"
 #include "mqtt/state/session.h"
 #include "mqtt/state/subscription.h"
+#include "os/server_clock.h"
 
 #include <assert.h>
 
@@ -180,10 +181,21 @@ bool mqtt_lifetime_discard(struct mqtt_engine *engine, struct session *session)
     return mqtt_lifetime_settle(engine, session);
 }
 
+/* It goes by the session's own expiry, so that a lowered limit applies at once. */
+static int64_t restored_since_ms(struct mqtt_engine *engine, const struct session *session)
+{
+    if (session->connected || !session_is_durable(session) || session->expiry_s == EXPIRY_NEVER)
+        return session->since_ms;
+    return server_clock_count_from_ms(session->since_ms, session->expiry_s * INT64_C(1000),
+                                      engine->clock_stepped_ms, tasks_wall_ms(engine->tasks));
+}
+
 void mqtt_lifetime_restore(struct mqtt_engine *engine, struct session *session)
 {
     uint32_t expiry_s = allowed_expiry_s(engine, session->expiry_s);
-    if (expiry_s != session->expiry_s) {
+    int64_t since_ms = restored_since_ms(engine, session);
+    if (expiry_s != session->expiry_s || since_ms != session->since_ms) {
+        session->since_ms = since_ms;
         session->expiry_s = expiry_s;
         if (session->connected) {
             mqtt_note_connected(engine, session);

@@ -235,6 +235,7 @@ struct mqtt_engine {
     struct tasks *tasks;
     const struct config_mqtt *config;
     size_t journal_record_max_bytes;
+    int64_t clock_stepped_ms;
     struct random random;
     bool replaying;
     bool failed; /* The host has refused a journal record. */

@@ -3,6 +3,7 @@
 #include "store/cleaning/cutoff.h"
 #include "store/cleaning/sizes.h"
 #include "store/hold.h"
+#include "store/clock_step.h"
 #include "store/state.h"
 #include "store/tier/core.h"
 #include "store/topic_retention.h"
@@ -157,6 +158,11 @@ int64_t retention_local_first(const struct store *s)
 {
     int64_t first = commit_log_first(&s->log);
     return s->tier && tier_log_end(s) > first ? tier_log_end(s) : first;
+}
+
+int64_t store_clock_stepped_ms(const struct store *s)
+{
+    return s->cleaning.retention.clock_gap.accepted_ms;
 }
 
 bool cutoff_is_known(const struct store *s)

@@ -691,6 +691,22 @@ TEST(classes, a_class_without_consumers_shows_as_lag_until_it_expires)
     stop_two(&s);
 }
 
+TEST(classes, a_class_that_is_overdue_at_a_start_gets_its_reserved_time_again)
+{
+    struct two_classes s = start_two("subscriptionClassReservedMillis=60000", "A:x", "A:y");
+    consumer_leave(&s.x);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    consumer_leave(&s.y);
+    flow_free_broker(s.f);
+    sim_run_for(s.f->sim, 100000);
+    flow_restart(s.f);
+    sim_run_for(s.f->sim, 55000);
+    EXPECT_EQ(classes_of(s.f).classes.count, 2);
+    sim_run_for(s.f->sim, 10000);
+    EXPECT_EQ(classes_of(s.f).classes.count, 1);
+    stop_two(&s);
+}
+
 TEST(classes, only_a_class_without_consumers_that_is_not_the_last_can_be_dropped)
 {
     struct two_classes s = start_two(NULL, "A:x", "A:y");

@@ -336,6 +336,33 @@ TEST(clock, the_record_goes_when_the_system_clock_returns)
     flow_stop(f);
 }
 
+static void expect_lite_topic_at(struct flow *f, int64_t minutes, size_t count)
+{
+    sim_process_set_clock(f->process, minutes * 60000);
+    sim_run_for(f->sim, 61000);
+    EXPECT_EQ(count_stored(f, "%LMQ%$Lite$a"), count);
+}
+
+static void restart_with_lite_topic(int64_t gap_minutes, bool sees_step, int64_t left_minutes)
+{
+    struct flow *f = start();
+    flow_make_topic_with(f, "Lite", 1, "+message.type=LITE,+lite.topic.expiration=30");
+    sim_process_set_clock(f->process, -gap_minutes * 60000);
+    send_to(f, "Lite", "__LITE_TOPIC=a");
+    if (sees_step) sim_step_clock(f->loop, gap_minutes * 60000);
+    flow_restart(f);
+    expect_lite_topic_at(f, left_minutes - 2, 1);
+    expect_lite_topic_at(f, left_minutes, 0);
+    flow_stop(f);
+}
+
+TEST(clock, a_lite_topic_counts_again_only_after_a_recorded_step_or_if_it_is_overdue)
+{
+    restart_with_lite_topic(20, false, 10);
+    restart_with_lite_topic(20, true, 30);
+    restart_with_lite_topic(480, false, 30);
+}
+
 static void restart_after_run_ahead(int64_t ahead_ms, void (*restart)(struct flow *f))
 {
     struct flow *f = start();

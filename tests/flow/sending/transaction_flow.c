@@ -485,6 +485,27 @@ TEST(transaction, the_age_of_a_half_message_does_not_depend_on_the_producers_clo
     }
 }
 
+TEST(transaction, a_start_with_a_clock_far_ahead_checks_before_it_gives_up)
+{
+    static const char *const settings[] = {"transactionCheckInterval=10000", NULL};
+    struct flow *f = start(settings);
+    sim_process_set_clock(f->process, -720 * 3600000LL);
+    prepare(f, "", "answered");
+    prepare(f, "", "unanswered");
+    flow_restart(f);
+    sim_run_for(f->sim, 25000);
+    flow_restart(f);
+    produce_as(f, f->caller, "c1");
+    struct asked q = next_question(f, f->caller, 15000);
+    EXPECT(q.came);
+    EXPECT_EQ(answer_question(f, &q, COMMIT), RESPONSE_SUCCESS);
+    EXPECT_EQ(messages_in(f, "T"), 1);
+    sim_process_set_clock(f->process, 73 * 3600000LL);
+    sim_run_for(f->sim, 15000);
+    EXPECT_EQ(messages_in(f, GIVEN_UP_TOPIC), 1);
+    flow_stop(f);
+}
+
 TEST(transaction, a_half_message_that_was_put_back_keeps_its_age_through_a_restart)
 {
     static const char *const settings[] = {"transactionCheckInterval=10000", NULL};

@@ -4,6 +4,7 @@
 #include "backup/backup.h"
 #include "codec/handle/message_id.h"
 #include "kit/fake_object_store.h"
+#include "kit/sim_clock.h"
 
 #include <stdio.h>
 
@@ -173,5 +174,32 @@ TEST(backup, an_idle_broker_with_a_polling_consumer_and_a_waiting_timer_uploads_
     }
     EXPECT(puts > 0);
     EXPECT_EQ(bucket.requests[OBJECT_PUT], puts);
+    stop(f);
+}
+
+static void make_points(struct flow *f, int count)
+{
+    for (int i = 0; i < count; i++) {
+        flow_send(f, "T", 0, "", "x");
+        sim_run_for(f->sim, SETTLE_MS);
+    }
+}
+
+TEST(backup, points_stay_for_their_reserved_time_after_a_start_that_accepts_a_step)
+{
+    const int64_t hour_ms = 3600000;
+    struct flow *f = start(false);
+    EXPECT_OK(config_set(&f->config, SLICE("backupReservedTime"), SLICE("1")));
+    turn_backup_on(f);
+    sim_process_set_clock(f->process, -8 * hour_ms);
+    make_points(f, 4);
+    sim_step_clock(f->loop, 8 * hour_ms);
+    flow_restart(f);
+    int64_t deletions = bucket.requests[OBJECT_DELETE];
+    make_points(f, 20);
+    EXPECT_EQ(bucket.requests[OBJECT_DELETE], deletions);
+    sim_process_set_clock(f->process, hour_ms);
+    make_points(f, 20);
+    EXPECT(bucket.requests[OBJECT_DELETE] > deletions);
     stop(f);
 }
