@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+enum { ROUTE_POLLS_MAX = 3 }; /* The broker's limit, in broker/resize/layout/route_wait.c. */
+
 err_t order_read_pause(const struct job *job, int64_t *out_ms)
 {
     int32_t seconds;
@@ -91,8 +93,10 @@ err_t order_confirm_pause(struct job *job, int64_t pause_ms)
 {
     if (!pause_ms || param_has(job->params, "allow-pause")) return NULL;
     struct slice question =
-        job_text(job, "makes ordered sends of stock remoting producers fail for %" PRId64 " s",
-                 pause_ms / 1000);
+        job_text(job,
+                 "makes ordered sends of stock remoting producers fail for %" PRId64
+                 " s (up to %" PRId64 " s while a name server is down)",
+                 pause_ms / 1000, ROUTE_POLLS_MAX * pause_ms / 1000);
     if (!job->emit)
         return err_new(ERR_REFUSED, "this %.*s; set allowPause to confirm", SLICE_ARG(question));
     err_t e = command_confirm(job->progress_ctx, (const char *)question.p);

@@ -310,9 +310,11 @@ static void write_warnings(struct job *j, const struct scale_topic *t, const str
             j, t,
             t->risks.merges
                 ? "it has stock remoting producers. To keep their order, one queue takes all "
-                  "messages for one route poll; --allow-reorder omits that."
+                  "messages for one route poll (up to three while a name server is down); "
+                  "--allow-reorder omits that."
                 : "it has stock remoting producers. More queues keep their order only if their "
-                  "sends fail for one route poll; --allow-reorder omits that pause.");
+                  "sends fail for one route poll (up to three while a name server is down); "
+                  "--allow-reorder omits that pause.");
     if (!t->layout && t->may_be_ordered && t->options[REMEDY_QUEUES].changes)
         warn_about(
             j, t,

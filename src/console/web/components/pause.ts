@@ -8,12 +8,14 @@ import { notice } from "./notice";
 
 const t = texts(
   {
-    consent: "Let ordered sends of stock remoting producers fail for one route poll",
+    consent:
+      "Let ordered sends of stock remoting producers fail for one route poll (up to three while a name server is down)",
     routePoll: "Route poll (seconds)",
     routePollHint: "The time in which all clients learn a new route.",
   },
   {
-    consent: "允许原生 Remoting 生产者的顺序消息在一个路由刷新周期内发送失败",
+    consent:
+      "允许原生 Remoting 生产者的顺序消息在一个路由刷新周期内发送失败（NameServer 宕机时最多三个周期）",
     routePoll: "路由刷新周期（秒）",
     routePollHint: "所有客户端获取新路由所需的时间。",
   },
