@@ -281,7 +281,7 @@ static void create_topic(struct job *j)
 
 static const struct param create_params[] = {
     CONFIG_PARAMS,
-    {"type", NULL, PARAM_VALUE, "TYPE", "Message type: NORMAL, FIFO, DELAY or TRANSACTION."},
+    {"type", NULL, PARAM_VALUE, "TYPE", "Message type: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY or LITE."},
     {.name = NULL},
 };
 
@@ -385,7 +385,7 @@ const struct command topic_change_commands[] = {
      .result = SHAPE_SAVED " attributes",
      .routes = API_ROUTES(
          {"POST", "/topics", "createTopic",
-          API_PARAMS(API_TOPIC_SETTINGS, {"type", .choices = "NORMAL|FIFO|DELAY|TRANSACTION"}),
+          API_PARAMS(API_TOPIC_SETTINGS, {"type", .choices = "NORMAL|FIFO|DELAY|TRANSACTION|PRIORITY|LITE"}),
           .creates = true})},
     {.name = "topic update", .params = change_params, .start = change_topic,
      .summary = "Change the given settings of a topic and keep the others.",
