@@ -22,6 +22,7 @@ nav:
       - Delayed messages: how-to/delayed.md
       - Transactions: how-to/transactions.md
       - Request-reply: how-to/request-reply.md
+      - Lite topics: how-to/lite.md
       - Static topics: how-to/static-topics.md
       - Consumer types and scaling: how-to/consumers.md
       - Filtering: how-to/filtering.md

@@ -46,6 +46,7 @@ room(admin
     cluster/doctor_groups.c
     cluster/doctor_host.c
     cluster/doctor_lists.c
+    cluster/doctor_lite.c
     cluster/doctor_members.c
     cluster/doctor_mqtt.c
     cluster/doctor_probe.c

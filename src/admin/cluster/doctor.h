@@ -28,6 +28,7 @@ struct examination {
     struct probing *probing;
     int64_t asked_ms;           /* wall_ms before the brokers were asked for their clocks */
     bool has_absent_groups;     /* that a name server remembers */
+    bool has_lmq;               /* enableLmq is true at some broker */
     size_t most_brokers;        /* that any name server lists */
     int32_t group_limit;        /* --limit */
     struct listings listings;   /* of the check in hand */
@@ -89,12 +90,16 @@ void doctor_mqtt(struct job *j);
 void doctor_backup(struct job *job);
 /* Names what differs between masters that keep their own definitions; then doctor_security(). */
 void doctor_differences(struct job *j);
-/* Checks authentication and TLS of all servers, and compares the brokers' users. Ends the job. */
+/* Checks authentication and TLS of all servers, and compares the brokers' users; then doctor_lite_groups(). */
 void doctor_security(struct job *j);
+/* Names the groups that are bound to no LITE topic; then doctor_refusals(). */
+void doctor_lite_groups(struct job *job);
 /* The last check: lists the clients that the servers are refusing. */
 void doctor_refusals(struct job *job);
 /* Names the replicas that keep less than their master, from the configurations in j->replies. */
 void doctor_compare_retention(struct job *j);
+/* Names the brokers that lack a key for lite topics which others have, from the same replies. */
+void doctor_compare_lite_settings(struct job *job);
 /* Returns the value of a key in a server's configuration, with p NULL if it is absent. */
 struct slice doctor_setting(struct job *j, const struct reply *r, const char *name);
 /* Returns whether the request has succeeded. If not, reports that `subject` was not checked. */

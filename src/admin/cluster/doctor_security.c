@@ -143,7 +143,7 @@ static void on_accounts(struct job *j)
         }
         if (first < i) compare_accounts(j, r, &sets[i], replies[2 * first], &sets[first]);
     }
-    doctor_refusals(j);
+    doctor_lite_groups(j);
 }
 
 static void on_configurations(struct job *j)
@@ -151,10 +151,13 @@ static void on_configurations(struct job *j)
     bool is_locked = false;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
-        if (doctor_has_answer(j, r, "security settings") && check_server(j, r) && r->tag)
+        if (i < j->followers.list.count) /* These are only compared. */
+            doctor_has_answer(j, r, "settings");
+        else if (doctor_has_answer(j, r, "security settings") && check_server(j, r) && r->tag)
             is_locked = true;
     }
     doctor_compare_retention(j);
+    doctor_compare_lite_settings(j);
     for (size_t i = 0; is_locked && j->brokers.list.count > 1 && i < j->brokers.list.count; i++) {
         import_ask_accounts(j, &j->brokers.list.items[i].broker, NULL);
     }
@@ -163,8 +166,11 @@ static void on_configurations(struct job *j)
 
 void doctor_security(struct job *j)
 {
+    struct request request = {.code = REQUEST_GET_BROKER_CONFIG};
+    for (size_t i = 0; i < j->followers.list.count; i++)
+        job_ask(j, &j->followers.list.items[i].broker, &request, &j->followers.list.items[i]);
     if (!admin_options(j->admin)->broker.p)
         job_ask_names(j, &(struct request){.code = REQUEST_GET_NAMESRV_CONFIG,
                                            .timeout_ms = job_probe_timeout_ms(j)});
-    job_ask_all(j, &(struct request){.code = REQUEST_GET_BROKER_CONFIG}, on_configurations);
+    job_ask_all(j, &request, on_configurations);
 }

@@ -300,7 +300,8 @@ TEST(replica, other_commands_leave_followers_alone)
         const struct server *follower = &c->servers[SECOND];
         for (size_t k = 0; k < follower->seen_count; k++) {
             int32_t code = follower->seen[k]->code;
-            bool is_check = code == REQUEST_GET_HOST_FACTS || code == REQUEST_GET_ETCD_MEMBERS;
+            bool is_check = code == REQUEST_GET_HOST_FACTS || code == REQUEST_GET_ETCD_MEMBERS ||
+                            code == REQUEST_GET_BROKER_CONFIG;
             if (is_check && !strcmp(lines[i], "doctor")) continue; /* It answers these itself. */
             EXPECT_EQ(code, REQUEST_GET_REPLICATION_STATUS);
         }
@@ -382,6 +383,7 @@ TEST(replica, doctor_reports_no_health_if_any_of_its_requests_fails)
         {SECOND, REQUEST_GET_ETCD_MEMBERS},
         {FIRST, REQUEST_GET_BRIDGES},
         {FIRST, REQUEST_GET_MQTT_STATE},
+        {SECOND, REQUEST_GET_BROKER_CONFIG},
         {FIRST, REQUEST_GET_BROKER_CONFIG},
     };
     for (size_t i = 0; i < 2 * (sizeof requests / sizeof *requests); i++) {
@@ -392,6 +394,23 @@ TEST(replica, doctor_reports_no_health_if_any_of_its_requests_fails)
         expect_part(c, "doctor", ADMIN_FAILED, "healthy false");
         cluster_stop(c);
     }
+}
+
+TEST(replica, doctor_compares_the_lite_settings_of_followers_and_slaves)
+{
+    struct cluster *c = group_start();
+    script(c, FIRST, REQUEST_GET_BROKER_CONFIG, 0, "enableLmq=true\nenableMultiDispatch=false\n");
+    script(c, SECOND, REQUEST_GET_BROKER_CONFIG, 0, "enableLmq=false\nenableMultiDispatch=true\n");
+    for (int i = 0; i < 2; i++) {
+        expect_part(
+            c, "doctor", ADMIN_FINE,
+            "look lite topics a/2 enableLmq is false at 10.0.0.3:1, but true at 10.0.0.2:1");
+        expect_part(c, "doctor", ADMIN_FINE, "look lite topics a enableMultiDispatch is false");
+        make_classic(c);
+    }
+    script(c, FIRST, REQUEST_GET_BROKER_LITE_INFO, RESPONSE_SYSTEM_BUSY, "busy");
+    expect_part(c, "doctor", ADMIN_FAILED, "not checked a lite topics");
+    cluster_stop(c);
 }
 
 TEST(replica, what_older_servers_cannot_report_is_named)

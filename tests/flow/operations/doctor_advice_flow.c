@@ -68,6 +68,35 @@ TEST(doctor_advice, deduplicates_on_all_brokers)
     team_stop(t);
 }
 
+TEST(doctor_advice, binds_lite_groups_to_a_lite_topic)
+{
+    struct team *t = team_start(2, 1, "enableLmq=true");
+    inspect_run(t, "group create early --attributes +lite.bind.topic=Chats");
+    inspect_run(t, "group create plain --attributes +lite.bind.topic=T");
+    team_admin(t, "doctor --limit 1", ADMIN_FINE, "look lite group all 1 more");
+    expect_cure(t, "early lite.bind.topic names Chats", "topic create", "TOPIC=Chats");
+    expect_cure(t, "plain lite.bind.topic names T", "group update", "GROUP=plain TOPIC=Chats");
+    inspect_run(t, "topic create OnlyOnA --type LITE" ON_A);
+    inspect_run(t, "group create partial --attributes +lite.bind.topic=OnlyOnA");
+    examine(t);
+    advice_expect_gone(t, "look lite");
+    team_stop(t);
+}
+
+TEST(doctor_advice, enables_lite_topics_on_all_brokers)
+{
+    struct team *t = team_start(2, 1, NULL);
+    for (int i = 0; i < 2; i++) {
+        world_stop_broker(t->world, i);
+        EXPECT_OK(config_set(&t->world->brokers[i].config, SLICE("enableLmq"), SLICE("true")));
+        world_start_broker(t->world, i);
+        examine(t);
+        if (!i) team_expect(t, "look lite topics broker-b enableLmq is false");
+    }
+    advice_expect_gone(t, "look lite");
+    team_stop(t);
+}
+
 TEST(doctor_advice, copies_the_rights_of_a_user_that_both_brokers_have)
 {
     static const char *const locked[] = {LOCKED, NULL};
