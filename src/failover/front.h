@@ -12,7 +12,7 @@
 enum {
     /* A request is held this long: less than the clients' default timeout of 3 s. */
     FRONT_HOLD_MS = 2500,
-    /* Nobody repeats a oneway send, so it is held longer, even after its connection has ended. */
+    /* A oneway send is never retried, so it is held longer, even after its connection ends. */
     FRONT_ONEWAY_HOLD_MS = 30000,
     /* A loop without a turn for this long has stalled. No proxy gives a request up sooner. */
     FRONT_STALL_MS = 500,

@@ -69,7 +69,7 @@ void rpc_relay_server_moved(struct rpc_relay *r, size_t server);
 /* Bytes that were said and not taken, all connections together. */
 size_t rpc_relay_unsent(const struct rpc_relay *r);
 /* Fails all polls, and reads nothing more of a client once no poll can be on its way. Other requests
- * that came in are answered. Nobody is given to it after that. */
+ * that came in are answered. Do not add clients to the relay after this call. */
 void rpc_relay_quiesce(struct rpc_relay *r);
 /* After it, again and again: clients that are owed nothing any more are told that nothing more comes (conn_finish); true: all have ended. */
 bool rpc_relay_settle(struct rpc_relay *r);
