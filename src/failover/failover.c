@@ -19,6 +19,7 @@ enum {
     DELAYED_READ_MS = 20,
     RETRY_MS = 1000,
     TAKEOVER_MS = 5000,
+    SUCCESSOR_MS = 500, /* to read who leads next, after a stream has ended */
 };
 
 void node_wake(struct failover *node)
@@ -123,7 +124,9 @@ static bool must_linger(struct failover *node)
 {
     if (node->stop.hurried || node->broker || node->led_until_ms < 0) return false;
     if (node_now(node) - node->led_until_ms >= node->cfg->store.replica_handover_ms) return false;
-    bool may_have_leader = *node->forwarding_to || node_now(node) < node->detector.elect_ms;
+    int64_t streamed_ms = node->takeover_until_ms - TAKEOVER_MS;
+    bool may_have_leader = *node->forwarding_to || node_now(node) < node->detector.elect_ms ||
+                           node_now(node) - streamed_ms < SUCCESSOR_MS;
     return may_have_leader && replica_front_clients(node->front) > 0;
 }
 
