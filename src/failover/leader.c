@@ -180,6 +180,7 @@ err_t leader_end(struct failover *node)
 static void step_down(struct failover *node, const char *why)
 {
     log_info("failover.stepped_down epoch=%d why=\"%s\"", node->role.epoch, why);
+    if (node->broker && !node->stop.stage) store_defer_last_sync(node->store);
     err_drop(leader_end(node), "the store recovers when it is reopened");
     node_wake(node);
 }

@@ -37,6 +37,8 @@ err_t local_store_open(struct failover *node)
 {
     struct store_watch *watch = must_zero(sizeof *watch);
     struct store_options options = options_of(node);
+    /* A retry creates the directories again, in case they are what was missing. */
+    options.is_reopening = node->led_until_ms >= 0 && !*node->trouble;
     options.released = on_released;
     options.released_ctx = watch;
     err_t e = store_open(&options, node->options.fs, node->tasks, &node->store);

@@ -84,6 +84,10 @@ void store_on_record(struct store *s, struct slice topic,
  * from the options; store_ended_badly() becomes true. */
 void store_promote(struct store *s, const struct store_options *options);
 
+/* Makes store_close() leave the sync of the queues and the checkpoint to a worker. It still syncs
+ * the log. The lock and `abort` stay until `released`, so a crash before that is recovered. */
+void store_defer_last_sync(struct store *s);
+
 /* Takes `arrived` from the options, for a replica that is handed to a slave. */
 void store_adopt_listener(struct store *s, const struct store_options *options);
 

@@ -222,6 +222,13 @@ struct store {
     bool queues_in_doubt;        /* a sync of queues failed: the checkpoint stays until one succeeds; else `abort` stays */
     bool queues_lost;            /* entries are not on the disk, and only the next start can write them again */
     bool closed;
+    struct {
+        bool is_deferred;        /* See store_defer_last_sync(). */
+        bool needs_sync;         /* That sync starts when all other jobs have ended. */
+        bool is_complete;        /* `abort` may go, if the queues are synced. */
+        bool knows_queue_ends;
+        int64_t index_ms;        /* for the checkpoint, which outlives the index */
+    } closing;
     size_t lendings;                /* See store_begin_lending(). */
     bool ended_badly;            /* the run before this one */
     int64_t recent_bytes;
@@ -261,6 +268,8 @@ bool flush_may_checkpoint(const struct store *s);
 void flush_add_path(struct queue_sync *job, struct path_head head, const char *path);
 /* Everything, at once. Blocks. */
 err_t flush_all(struct store *s) MUST_CHECK;
+/* Starts the sync that flush_all() has deferred, and returns whether there was one. No job may be running. */
+bool flush_start_deferred(struct store *s);
 /* Syncs the queues and writes the checkpoint of a store that is being opened. Blocks. */
 err_t flush_checkpoint_now(struct store *s) MUST_CHECK;
 /* Writes and syncs that file. Thread: any that may block. */

@@ -148,6 +148,17 @@ static void store_free(struct store *s)
     free(s);
 }
 
+static err_t mark_good_stop(struct store *s)
+{
+    if (!s->closing.is_complete || store_doubts_queues(s)) return NULL;
+    err_drop(journal_discard(s), "the next start deletes it");
+    if (s->closing.knows_queue_ends) queue_ends_save(&s->queues, s->tasks, s->options.root, s->visible);
+    char *path = path_in(s->options.root, "abort");
+    err_t e = fs_remove_for_good(s->fs, path);
+    free(path);
+    return e;
+}
+
 void store_job_ended(void *store)
 {
     struct store *s = store;
@@ -155,7 +166,8 @@ void store_job_ended(void *store)
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
     idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend) && tier_is_idle(s) && tier_reader_is_idle(s->cold.reader);
     idle = idle && !s->replication.repair.job.running && !s->lendings;
-    if (!s->closed || s->index || !idle) return;
+    if (!s->closed || s->index || !idle || flush_start_deferred(s)) return;
+    if (s->closing.is_deferred) err_drop(mark_good_stop(s), "the store recovers when it is reopened");
     void (*released)(void *ctx) = s->options.released;
     void *ctx = s->options.released_ctx;
     store_free(s);
@@ -258,9 +270,9 @@ static err_t open_files(struct store *s, const struct store_options *options)
 {
     bool abnormal;
     int64_t truncated_to = -1;
-    err_t e = fs_make_durable_folder(s->fs, s->options.root);
+    err_t e = options->is_reopening ? NULL : fs_make_durable_folder(s->fs, s->options.root);
     if (!e && !s->options.is_restoring) e = refuse_incomplete_restore(s);
-    if (!e) e = log_folders_make(&s->log_folders, s->fs);
+    if (!e && !options->is_reopening) e = log_folders_make(&s->log_folders, s->fs);
     if (!e) e = take_lock(s);
     if (!e) e = tier_open(s, options);
     if (!e) e = truncate_resume(s, &truncated_to);
@@ -345,15 +357,7 @@ static void stop_timers(struct store *s)
     timer_stop(s->tasks, &s->resync.timer);
 }
 
-static err_t mark_good_stop(struct store *s)
-{
-    err_drop(journal_discard(s), "the next start deletes it");
-    if (!s->stuck && clean_is_idle(s)) queue_ends_save(&s->queues, s->tasks, s->options.root, s->visible);
-    char *path = path_in(s->options.root, "abort");
-    err_t e = fs_remove_for_good(s->fs, path);
-    free(path);
-    return e;
-}
+void store_defer_last_sync(struct store *s) { s->closing.is_deferred = true; }
 
 err_t store_close(struct store *s)
 {
@@ -373,10 +377,13 @@ err_t store_close(struct store *s)
     if (e) dispatch_fail_waiting(s, err_new(ERR_CLOSED, "the store is closing: %s", err_text(e)));
     confirm_close(s);
     /* Records without entries need a recovery, also if a Java broker opens the store next. */
-    bool complete = s->visible == s->log.written && !store_doubts_queues(s);
-    if (!e && complete && s->mode < STORE_BROKEN) e = mark_good_stop(s);
-    file_close(s->lock);
-    s->lock = NULL;
+    s->closing.is_complete = !e && s->visible == s->log.written && s->mode < STORE_BROKEN;
+    s->closing.knows_queue_ends = !s->stuck && clean_is_idle(s);
+    if (!s->closing.is_deferred) {
+        if (!e) e = mark_good_stop(s);
+        file_close(s->lock);
+        s->lock = NULL;
+    }
     bool index_idle = !s->index || index_is_idle(s->index);
     index_free(s->index);
     if (index_idle) s->index = NULL;

@@ -101,6 +101,7 @@ struct store_options {
      * thus keeps what its leader does. A static text; NULL: none. */
     const char *anchor_topic;
     bool is_restoring;              /* The store opens although its restore is incomplete (backup.h). */
+    bool is_reopening;              /* This process has already made its directories durable. */
     bool awaits_hold;               /* Nothing is cleaned until the hold is known (hold.h). */
     /* Called on the loop, in order, whenever messages became visible: [first, end) of one queue. */
     void (*arrived)(void *ctx, struct slice topic, int32_t queue_id, int64_t first, int64_t end);

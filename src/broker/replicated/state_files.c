@@ -142,7 +142,8 @@ struct state_files *state_files_new(const char *root, struct fs *fs, struct task
     config_path(root, PREFERRED_MARK, path);
     files->preferred = exists(fs, path);
     config_path(root, "", path);
-    err_drop(fs_make_durable_folder(fs, path), "the write of a file reports the failure");
+    err_t e = fs_make_folder(fs, path); /* The open store has made `root` durable. */
+    err_drop(e ? e : fs_sync_folder(fs, root), "the write of a file reports the failure");
     return files;
 }
 

@@ -117,6 +117,27 @@ TEST(journal, entries_go_to_their_files_at_once_when_the_tails_have_512_mib)
     store_fixture_free(f);
 }
 
+TEST(journal, a_deferred_close_makes_the_tails_durable_at_any_point_of_a_cycle)
+{
+    for (int seconds = 0; seconds <= CYCLE_SECONDS; seconds++) {
+        struct store_fixture *f = with_five_rounds(1 + (uint64_t)seconds);
+        pass_seconds(f, seconds);
+        send_rounds(f, 1);
+        fake_tasks_advance(&f->tasks, 1000); /* Starts jobs, which the close must wait for. */
+        int64_t end = store_log_max(f->store);
+        store_defer_last_sync(f->store);
+        store_fixture_close(f);
+        sim_fs_cut_power(f->disk);
+        sim_fs_restart(f->disk);
+        EXPECT(!exists(f, "/store/abort") && !exists(f, "/store/" QUEUE_JOURNAL));
+        EXPECT_EQ(entries_in_first_file(f), 6);
+        store_fixture_open(f);
+        EXPECT_EQ(f->store->checkpoint.resume_offset, end);
+        expect_rounds(f, 6);
+        store_fixture_free(f);
+    }
+}
+
 TEST(journal, is_not_used_below_the_threshold)
 {
     struct store_fixture *f = store_fixture_new(1);

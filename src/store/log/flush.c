@@ -356,6 +356,7 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
     q->checkpoint = s->checkpoint;
     q->checkpoint.log_ms = s->synced_ms;
     if (s->index) q->checkpoint.index_ms = index_state(s->index).sure_ms;
+    if (s->closing.needs_sync) q->checkpoint.index_ms = s->closing.index_ms;
     q->checkpoint.queues_ms = sure == s->visible ? s->visible_ms : s->synced_ms;
     q->checkpoint.confirmed = q->checkpoint.queues_offset = q->checkpoint.resume_offset = sure;
     q->checkpoint.messages = files->counted;
@@ -517,11 +518,17 @@ static void distrust_queue_sync(struct store *s, const struct queue_sync *now)
 
 static err_t flush_queues_now(struct store *s)
 {
-    atomic_store(&s->queue_sync.overtaken, true);
+    bool defers = s->closed && s->closing.is_deferred;
+    atomic_store(&s->queue_sync.overtaken, !defers);
     if (s->queues_lost || store_is_empty(s)) return NULL;
     if (journal_is_on(&s->journal) && s->synced < s->visible) return NULL;   /* S30: the log's sync has failed */
     err_t e = journal_stop(s);
     if (e) return e;
+    if (defers) {
+        s->closing.needs_sync = true;
+        s->closing.index_ms = s->index ? index_state(s->index).sure_ms : s->checkpoint.index_ms;
+        return NULL;
+    }
     bool running = s->queue_sync.running;
     struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = !running && s->queue_sync.again};
     buf_put_slice(&now.paths, buf_slice(&s->queue_sync.paths));   /* of one that failed, or is not known to have succeeded */
@@ -533,6 +540,17 @@ static err_t flush_queues_now(struct store *s)
     s->queues_in_doubt = now.e;
     if (!store_doubts_queues(s)) s->checkpoint = s->journal.on_disk = now.checkpoint;
     return now.e;
+}
+
+bool flush_start_deferred(struct store *s)
+{
+    struct queue_sync *q = &s->queue_sync;
+    if (!s->closing.needs_sync || s->queues_lost) return false;
+    q->keeps_checkpoint = false;   /* The journal has stopped. */
+    q->journal_folder = NULL;
+    start_queue_sync(s);
+    s->closing.needs_sync = false;
+    return true;
 }
 
 err_t flush_checkpoint_now(struct store *s)
