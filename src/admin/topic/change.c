@@ -1,8 +1,10 @@
 /* Topics are made and changed: updateTopic, updateTopicList, topic create, topic update. */
 #include "admin/topic/topic.h"
+#include "admin/cluster/doctor.h"
 #include "admin/loss/loss.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "admin/resize/order.h"
+#include "base/text.h"
 #include "meta/topic_spec.h"
 
 #include <inttypes.h>
@@ -11,6 +13,7 @@
 struct change {
     struct create_topic_header header;
     struct slice order;             /* what ORDER_TOPIC_CONFIG is to say; p NULL: nothing */
+    struct slice lite_warning;
     bool created;
     bool has_layout, moves_keys;
 };
@@ -121,6 +124,7 @@ static void on_changed(struct job *j)
     }
     report_config(j, &c->header);
     if (c->moves_keys) outcome_text(&j->outcome, SLICE("warning"), ORDER_WARNING);
+    if (c->lite_warning.n) outcome_text(&j->outcome, SLICE("warning"), c->lite_warning);
     MQADMIN_ATTACH(j, ATTACHED_TOPIC, &c->header);
     if (c->header.order) c->order = order_conf(j, c->header.write_queue_nums);
     topic_share_dead_letter_rule(j, c->header.topic, c->header.attributes, save_order);
@@ -238,6 +242,42 @@ static const struct param update_list_params[] = {
 
 /* --- create --- */
 
+static bool sets_lite_type(struct slice edits)
+{
+    struct slice edit;
+    while (edits.n && slice_split(&edits, ',', &edit))
+        if (slice_eq(edit, SLICE("+message.type=LITE"))) return true;
+    return false;
+}
+
+static void on_lite_settings(struct job *j)
+{
+    struct change *c = j->state;
+    const struct reply *disabled = NULL, *unchecked = NULL;
+    for (size_t i = 0; !disabled && i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        if (r->code) unchecked = r;
+        else if (!text_eq_nocase(doctor_setting(j, r, "enableLmq"), "true") ||
+                 !text_eq_nocase(doctor_setting(j, r, "enableMultiDispatch"), "true"))
+            disabled = r;
+    }
+    const struct reply *named = disabled ? disabled : unchecked;
+    if (named)
+        c->lite_warning = job_text(j,
+            "lite topics need enableLmq=true and enableMultiDispatch=true on every broker; %.*s %s",
+            SLICE_ARG(named->broker.address), disabled ? "does not have both" : "was not checked");
+    admin_restart_deadline(j->admin);
+    ask_change(j);
+}
+
+static void ask_lite_settings(struct job *j)
+{
+    struct members masters = rollout_masters(j);
+    struct request r = {.code = REQUEST_GET_BROKER_CONFIG, .timeout_ms = job_probe_timeout_ms(j)};
+    for (size_t i = 0; i < masters.list.count; i++) job_ask(j, &masters.list.items[i].broker, &r, NULL);
+    job_wait(j, on_lite_settings);
+}
+
 static void create_if_new(struct job *j)
 {
     struct change *c = j->state;
@@ -250,7 +290,8 @@ static void create_if_new(struct job *j)
         job_fail(j, err_new(ERR_EXISTS,
             "topic \"%.*s\" already exists; change it with 'skylark admin topic update'",
                             SLICE_ARG(c->header.topic)));
-    else rollout_find(j, topic_choice(c->header.topic, false), ask_change);
+    else rollout_find(j, topic_choice(c->header.topic, false),
+                      sets_lite_type(c->header.attributes) ? ask_lite_settings : ask_change);
 }
 
 static void create_topic(struct job *j)

@@ -314,14 +314,21 @@ RARE_PATH static err_t check_lite_topic(const struct admission *a)
 
 err_t admit_key(struct admission *a)
 {
-    if (!a->known) return NULL;
+    if (!a->known) return a->is_probe && a->topic ? check_lite_topic(a) : NULL;
     err_t e = a->known->lite_topic.n ? check_lite_topic(a) : NULL;
     return e ? e : intake_check_key(a->topic, a->known);
 }
 
+/* A probe has no message, so only check_lite_topic() can refuse it. */
 void advise_key(const struct advice *advice)
 {
-    REMEDY(advice, "Give each message of a compacted topic a key");
+    const struct config *cfg = advice->broker->cfg;
+    advice->out->check = "lite_disabled";
+    FINDING(advice,
+            "sends to lite topics of %.*s are refused: enableLmq=%s, enableMultiDispatch=%s",
+            SLICE_ARG(advice->topic_name), cfg->store.lmq ? "true" : "false",
+            cfg->store.multi_dispatch ? "true" : "false");
+    REMEDY(advice, "Set both to true on every broker and replica; enableLmq needs a restart");
 }
 
 err_t admit_size(struct admission *a)

@@ -39,6 +39,19 @@ static const char *suggest_name(const struct diagnosis *diagnosis)
     return answer_format(diagnosis->answer, ". The nearest group is %.*s", SLICE_ARG(nearest));
 }
 
+static void check_lite_group(struct diagnosis *diagnosis)
+{
+    const struct config *cfg = diagnosis->broker->cfg;
+    diagnosis->unchecked[UNCHECKED_LITE_TOPICS] = true;
+    if (cfg->store.lmq && cfg->store.multi_dispatch) return;
+    if (!findings_add(diagnosis, CAUSE_LITE_DISABLED, 1)) return;
+    findings_describe(diagnosis,
+                      "group %.*s consumes lite topics, which get no messages on this broker: "
+                      "enableLmq=%s, enableMultiDispatch=%s",
+                      SLICE_ARG(diagnosis->group), cfg->store.lmq ? "true" : "false",
+                      cfg->store.multi_dispatch ? "true" : "false");
+}
+
 static void check_group_config(struct diagnosis *diagnosis, const struct group_config *config)
 {
     if (!config->consume_enable && findings_add(diagnosis, CAUSE_GROUP_DISABLED, 1)) {
@@ -52,9 +65,7 @@ static void check_group_config(struct diagnosis *diagnosis, const struct group_c
                           "the consumers of group %.*s broadcast, but consumeBroadcastEnable=false",
                           SLICE_ARG(diagnosis->group));
     }
-    if (group_config_attribute(config, SLICE("lite.bind.topic")).n) {
-        diagnosis->unchecked[UNCHECKED_LITE_TOPICS] = true;
-    }
+    if (group_config_attribute(config, SLICE("lite.bind.topic")).n) check_lite_group(diagnosis);
 }
 
 void access_check_group(struct diagnosis *diagnosis)

@@ -19,6 +19,11 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "enable_broadcast",
          .remedy = "Allow it with 'skylark admin group update {group} --consumeBroadcastEnable "
                    "true'"},
+    [CAUSE_LITE_DISABLED] =
+        {.name = "lite_disabled",
+         .remedy_name = "enable_lite",
+         .remedy = "Set enableLmq and enableMultiDispatch to true on every broker and replica; "
+                   "enableLmq needs a restart"},
     [CAUSE_TOPIC_NOT_READABLE] =
         {.name = "topic_not_readable",
          .remedy_name = "allow_reads",

@@ -97,6 +97,38 @@ TEST(doctor_advice, enables_lite_topics_on_all_brokers)
     team_stop(t);
 }
 
+static struct team *start_with_lite_disabled(const char *setting, const char *values)
+{
+    struct team *t = team_start(1, 1, setting);
+    team_admin(t, "topic create L --type LITE", ADMIN_FINE, "10.0.0.2:10911 does not have both");
+    team_admin(t, "topic create M --attributes +message.type=LITE" ON_A, ADMIN_FINE, "enableLmq");
+    team_admin(t, "topic create F --type FIFO", ADMIN_FINE, "topic saved");
+    advice_expect_gone(t, "enableLmq");
+    inspect_run(t, "group create chat --attributes +lite.bind.topic=L");
+    team_admin(t, "why send L", ADMIN_FINE, values);
+    advice_expect_gone(t, "would be accepted");
+    team_admin(t, "why group chat", ADMIN_FINE, values);
+    advice_expect_gone(t, "topic names");
+    team_admin(t, "why send F", ADMIN_FINE, "sendVerdict clear");
+    return t;
+}
+
+TEST(doctor_advice, create_and_why_name_the_keys_for_lite_topics)
+{
+    team_stop(start_with_lite_disabled(NULL, "enableLmq=false, enableMultiDispatch=false"));
+    team_stop(start_with_lite_disabled("enableMultiDispatch=true",
+                                       "enableLmq=false, enableMultiDispatch=true"));
+    struct team *t =
+        start_with_lite_disabled("enableLmq=true", "enableLmq=true, enableMultiDispatch=false");
+    inspect_run(t, "broker config set enableMultiDispatch true");
+    team_admin(t, "topic create N --type LITE", ADMIN_FINE, "topic saved");
+    advice_expect_gone(t, "enableLmq");
+    team_admin(t, "why send L", ADMIN_FINE, "sendVerdict clear");
+    team_admin(t, "why group chat", ADMIN_FINE, "no consumer");
+    advice_expect_gone(t, "enableLmq");
+    team_stop(t);
+}
+
 TEST(doctor_advice, copies_the_rights_of_a_user_that_both_brokers_have)
 {
     static const char *const locked[] = {LOCKED, NULL};
