@@ -6,6 +6,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+enum { TRIES_PER_FILE = 3 };
+
 /* It touches nothing of the store, which may be closed meanwhile. */
 struct tail_job {
     struct work work;
@@ -14,6 +16,7 @@ struct tail_job {
     struct log_folders folders;
     struct buf starts;           /* int64_t: of the files to be read */
     int64_t from, to;
+    int64_t next;                /* where a retry goes on */
     err_t e;
 };
 
@@ -32,13 +35,14 @@ static bool walk_file(struct tail_job *j, int64_t start)
         return true;
     }
     if (j->e) return false;
-    if (j->from > start) log_walk_go_to(&w, j->from);
+    if (j->next > start) log_walk_go_to(&w, j->next);
     while (!j->e && more && w.at < j->to) {
         j->e = log_walk_next(&w, &step);
         if (j->e || step.kind == LOG_BLANK || step.kind == LOG_FILE_END) break;
         /* A record that is torn after its body has a valid checksum, but no queue entry. */
         if (step.kind == LOG_RECORD && record_looks_written(&step.message)) more = j->tail->take(j->tail, &step.message);
         else j->tail->hole_end = w.at;
+        j->next = w.at;
     }
     log_walk_close(&w);
     return more && !j->e;
@@ -52,6 +56,11 @@ static void run(struct work *w)
         int64_t start;
         memcpy(&start, j->starts.p + at, sizeof start);
         more = walk_file(j, start);
+        /* A scan that fails costs its caller duplicates. */
+        for (int tries = 1; j->e && tries < TRIES_PER_FILE; tries++) {
+            err_drop(j->e, "the file is read again");
+            more = walk_file(j, start);
+        }
     }
 }
 
@@ -74,7 +83,7 @@ void store_tail(struct store *s, int64_t from, struct store_tail *t)
     t->hole_end = 0;
     j->fs = s->fs;
     j->folders = *files->folders;
-    j->from = from;
+    j->from = j->next = from;
     j->to = s->log.written;
     for (size_t i = 0; i < files->count; i++) {
         const struct mapped_file *f = files->all[i];

@@ -62,6 +62,21 @@ TEST(tail, records_of_an_earlier_run_are_read_from_a_place_on_over_files_and_dam
     store_fixture_free(f);
 }
 
+TEST(tail, one_failed_open_or_read_hides_no_record)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    store_fixture_open(f);
+    store_fixture_append(f, "T", 0, "a");
+    store_fixture_append(f, "T", 0, "b");
+    fake_tasks_settle(&f->tasks);
+    for (uint64_t nth = 1; nth <= 3; nth++) {
+        sim_fs_fail(f->disk, SIM_OPEN | SIM_READ, nth, false, ERR_IO);
+        expect_tail(f, 0, 99, "ab");
+        sim_fs_heal(f->disk);
+    }
+    store_fixture_free(f);
+}
+
 TEST(tail, a_disk_that_cannot_read_is_an_error)
 {
     struct store_fixture *f = store_fixture_new(1);
