@@ -45,7 +45,9 @@ void handle_lock(struct broker *b, struct call *call)
         if (q) *q = r.queues.items[i];
     }
     pin_topics(b, &reply);
-    replicated_reply_bean(b, call, &lock_reply_bean, &reply);
+    /* Clients give a renewal 1 s, so it must not wait for other state, such as offsets. */
+    if (replicated_has_confirmed_locks(b)) reply_bean(call, NULL, NULL, &lock_reply_bean, &reply);
+    else replicated_reply_bean(b, call, &lock_reply_bean, &reply);
     arena_done(&arena);
 }
 

@@ -66,6 +66,9 @@ bool replicated_is_deleting(const struct broker *b);
 /* Refuses a change that cannot be confirmed for now. Errors: NOT_AVAILABLE. */
 err_t replicated_check_change(const struct broker *b) MUST_CHECK;
 
+/* Returns whether replication works, and the in-sync replicas know the owner of each queue lock. */
+bool replicated_has_confirmed_locks(const struct broker *b);
+
 /* Runs `waiter` when all changes so far are confirmed, or with NOT_AVAILABLE when that takes too
  * long. It may run at once. */
 void replicated_wait(struct broker *b, struct saver_waiter *waiter);

@@ -235,6 +235,7 @@ static void note_confirmation(struct state_log *log)
 {
     if (log->has_failed) log_info("state.stored_again");
     log->has_failed = false;
+    log->confirmed_lock_changes = log->lock_changes;
     if (log->flight.full)
         store_keep_log(log->broker->store, KEEPER_REPLICATED_STATE, log->flight.log_offset);
     /* Until its first batch is confirmed, a leader may be a stale copy. */
@@ -336,6 +337,14 @@ err_t replicated_check_change(const struct broker *b)
 {
     const char *why = replicated_is_on(b) ? obstacle(b->state_log) : NULL;
     return why ? err_new(ERR_NOT_AVAILABLE, "changes cannot be replicated: %s", why) : NULL;
+}
+
+bool replicated_has_confirmed_locks(const struct broker *b)
+{
+    struct state_log *log = b->state_log;
+    if (!log) return true;
+    return log->is_running && !log->has_failed && !obstacle(log) &&
+           log->confirmed_lock_changes == b->locks.changes;
 }
 
 void replicated_wait(struct broker *b, struct saver_waiter *waiter)

@@ -49,6 +49,8 @@ struct state_log {
     struct list waiters;   /* of replicated_wait() */
     bool needs_full;
 
+    uint64_t confirmed_lock_changes;
+
     /* The last full batch. */
     int64_t full_queue_offset;
     int64_t full_log_end;

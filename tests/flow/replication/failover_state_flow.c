@@ -453,6 +453,20 @@ TEST(failover_state, no_lock_is_granted_or_renewed_without_the_replicas)
     replicas_stop(replicas);
 }
 
+TEST(failover_state, a_lock_renewal_waits_for_no_other_state_until_that_times_out)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), 1);
+    replicas_cut(replicas);
+    replicated_send_queue_ends(f->broker);
+    EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), 1);
+    sim_run_for(f->sim, LOCK_LIVES_MS / 3);
+    EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), -RESPONSE_SERVICE_NOT_AVAILABLE);
+    replicas_heal(replicas);
+    replicas_stop(replicas);
+}
+
 /* --- deleting topics --- */
 
 TEST(failover_state, a_topic_that_is_created_right_after_its_deletion_has_only_new_messages)
