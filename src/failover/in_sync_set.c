@@ -109,7 +109,8 @@ bool in_sync_set_is_lagging(const struct in_sync_set *set, const struct peer *pe
     int64_t since_ms =
         peer->caught_up_ms > peer->changed_ms ? peer->caught_up_ms : peer->changed_ms;
     return peer->offset < set->facts.durable &&
-           set->facts.now_ms - since_ms > limit_wait_ms(set, set->facts.max_behind_ms);
+           set->facts.now_ms - since_ms > limit_wait_ms(set, set->facts.max_behind_ms) &&
+           pace_waits_longer(since_ms, &set->pace, set->facts.now_ms);
 }
 
 static bool may_stay(const struct in_sync_set *set, const struct peer *peer)

@@ -86,7 +86,8 @@ void in_sync_set_update_joining(const struct in_sync_set *set, struct peer *peer
  * draft must be swapped in. Added peers count at once, dropped ones until the result is loaded. */
 bool in_sync_set_propose(struct in_sync_set *set, struct group_record *draft);
 
-/* Returns whether the peer has lacked a part of the durable log for too long. */
+/* Returns whether the peer has lacked a part of the durable log for too long, and for clearly
+ * longer than the leader waits for its own disk. */
 bool in_sync_set_is_lagging(const struct in_sync_set *set, const struct peer *peer);
 
 /* Returns whether the peer is in the set, connected and keeping up. */

@@ -64,6 +64,23 @@ static int64_t load(const struct group_record *found)
     return set.confirmed;
 }
 
+TEST(in_sync_set, a_follower_does_not_lag_while_the_leaders_disk_is_as_slow)
+{
+    begin(2, "123");
+    report(2, 200);
+    report(3, 150);
+    set.facts.now_ms += 10;
+    set.facts.log_end = 300;
+    report(3, 150);
+    set.facts.now_ms += SEND_TIMEOUT_MS;
+    EXPECT_TEXT(propose(), "");
+    set.facts.durable = 300;
+    report(2, 300);
+    EXPECT_TEXT(propose(), "");
+    set.facts.now_ms += SEND_TIMEOUT_MS;
+    EXPECT_TEXT(propose(), "1,2");
+}
+
 TEST(in_sync_set, a_dropped_member_counts_until_the_new_record_is_read)
 {
     begin(2, "123");

@@ -31,6 +31,10 @@ void pace_note(struct pace *pace, int64_t offset, int64_t log_end, int64_t now_m
     if (offset >= 0 && offset < pace->goal_offset) return;
     if (pace->goal_offset || offset > pace->offset)
         pace_add(pace, pace->goal_offset ? now_ms - pace->goal_ms : 0);
+    if (pace->goal_offset) {
+        pace->last_ms = now_ms - pace->goal_ms;
+        pace->last_ended_ms = now_ms;
+    }
     if (offset >= 0) pace->offset = offset;
     pace->goal_offset = offset >= 0 && offset < log_end ? log_end : 0;
     pace->goal_ms = now_ms;
@@ -108,6 +112,13 @@ void pace_judge(struct pace *pace, const struct pace *other, int64_t now_ms)
         pace->is_slow = true;
     }
     if (now_ms - pace->was_slow_ms >= PACE_RECOVERY_MS) pace->is_slow = false;
+}
+
+bool pace_waits_longer(int64_t since_ms, const struct pace *other, int64_t now_ms)
+{
+    int64_t other_ms = other->goal_offset ? now_ms - other->goal_ms : 0;
+    if (other->last_ended_ms > since_ms && other_ms < other->last_ms) other_ms = other->last_ms;
+    return now_ms - since_ms > STAYING_FACTOR * other_ms;
 }
 
 int64_t pace_of_requests_ms(const struct pace *requests)

@@ -20,6 +20,7 @@ struct pace {
     int64_t offset;
     int64_t goal_offset; /* 0: no measurement runs */
     int64_t goal_ms;
+    int64_t last_ms, last_ended_ms;        /* the last measurement of pace_note() */
     int64_t count, sum_ms, sum_of_squares; /* of the current window */
     int64_t delay_ms;                      /* of the last window with a measurement */
     int64_t measured_ms;                   /* When that one ended; 0: never. */
@@ -46,6 +47,9 @@ void pace_judge(struct pace *pace, const struct pace *other, int64_t now_ms);
 
 /* Returns whether `pace` is clearly slower. With `stays`, a smaller difference is enough. */
 bool pace_is_slower(const struct pace *pace, const struct pace *other, bool stays, int64_t now_ms);
+
+/* Returns whether a wait since `since_ms` is clearly longer than the latest waits of `other`. */
+bool pace_waits_longer(int64_t since_ms, const struct pace *other, int64_t now_ms);
 
 /* Returns how long requests have taken at worst, but for one window; -1 if too few were made. */
 int64_t pace_of_requests_ms(const struct pace *requests);
