@@ -1,5 +1,6 @@
 room(failover
   SOURCES
+    bandwidth_probe.c
     candidate.c
     cluster_source.c
     commands.c

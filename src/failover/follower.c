@@ -31,8 +31,9 @@ void follower_disconnect(struct failover *node)
 
 static bool is_registered(void *ctx, int64_t *out_etcd_ms)
 {
-    const struct failover *node = ctx;
+    struct failover *node = ctx;
     *out_etcd_ms = node->view.reachable ? node->view.delay_ms : -1;
+    if (*out_etcd_ms >= 0) *out_etcd_ms += bandwidth_probe_delay_ms(node);
     return node->registration && follower_reaches_name_server(node->registration);
 }
 
@@ -113,6 +114,7 @@ static void connect_to(struct failover *node, const struct group_member *leader)
         .must_truncate = on_must_truncate,
         .ended = on_ended,
         .is_registered = is_registered,
+        .probe = bandwidth_probe_start,
         .copy = repair_take_copy,
         .ctx = node,
     };

@@ -15,11 +15,15 @@ enum {
 };
 
 /* An attempt that has failed is repeated without the pause. */
+static bool is_paused(struct failover *node, const struct handover_reason *reason)
+{
+    return reason->epoch != node->role.epoch && node_now(node) < reason->paused_until_ms;
+}
+
 static bool is_due(struct failover *node, struct handover_reason *reason, bool holds,
                    int64_t wait_ms)
 {
-    bool is_paused = reason->epoch != node->role.epoch && node_now(node) < reason->paused_until_ms;
-    if (!holds || is_paused || reason->since_ms < node->leader.set.elected_ms)
+    if (!holds || is_paused(node, reason) || reason->since_ms < node->leader.set.elected_ms)
         reason->since_ms = node_now(node);
     return node_now(node) - reason->since_ms >= wait_ms;
 }
@@ -59,4 +63,5 @@ void handover_step(struct failover *node)
                       ? "the network of this leader is much slower than its followers'"
                       : "this leader stores the log much more slowly than its followers");
     }
+    bandwidth_probe_ask(node, set->has_slow_link && is_slow && !is_paused(node, &node->slow));
 }

@@ -72,6 +72,15 @@ struct etcd_inquiry {
     size_t count;
 };
 
+struct bandwidth_probe {
+    int64_t asked_ms, log_end; /* Leader: the start of the period whose write rate it will send. */
+    size_t bytes;              /* Follower: of the probe in flight, or 0. */
+    int64_t sent_ms;
+    int64_t small_ms;               /* How long a request without padding took. */
+    int64_t latest_ms, previous_ms; /* How much longer the last two padded ones took. */
+    int64_t valid_until_ms;
+};
+
 struct cluster_source {
     struct definitions_home home;
     struct list retirements; /* Those in progress; see retirement.c. */
@@ -194,6 +203,7 @@ struct failover {
     struct candidate candidate;
     struct leader leader;
     struct handover_reason slow, unregistered;
+    struct bandwidth_probe bandwidth;
     struct command command;
     struct replication_counters counters;
     int64_t elections, unclean_elections, truncations, slow_replicas;
@@ -416,6 +426,17 @@ void slow_replicas_step(struct failover *node);
 
 /* Returns whether the leader's flush has stalled for over `limit_ms` while a follower's has not. */
 bool slow_replicas_must_hand_over(struct failover *node, int64_t limit_ms);
+
+/* --- bandwidth_probe.c --- */
+
+/* Lets a leader ask its followers for probes while it plans a handover. Call it in each step. */
+void bandwidth_probe_ask(struct failover *node, bool plans_handover);
+
+/* Lets a follower time the upload of `bytes`, unless it is doing so. `ctx` is the node. */
+void bandwidth_probe_start(void *ctx, int64_t bytes);
+
+/* Returns the delay that a leader's load would cause on this replica's link; 0 if none is known. */
+int64_t bandwidth_probe_delay_ms(struct failover *node);
 
 /* --- handover.c --- */
 

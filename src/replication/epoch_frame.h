@@ -49,6 +49,8 @@ enum epoch_frame_kind {
  */
 #define REPORT_REGISTERED (REPORT_WANTS_TIER - 1)
 enum { REPORT_ETCD_MAX_MS = 60000 };
+/* As the `start` of a leader's FETCH: the follower is to time an upload of `offset` bytes. */
+#define FETCH_PROBE LOG_OFFSET_MAX
 
 /* All 64-bit fields are between 0 and LOG_OFFSET_MAX, but a report's offset may be -1. */
 struct epoch_frame {

@@ -125,6 +125,14 @@ static void take_backfill(struct receiver *r, const struct epoch_frame *frame)
     if (e) receiver_reject_frame(r, e);
 }
 
+static void take_fetch(struct receiver *r, const struct epoch_frame *fetch)
+{
+    if (fetch->start != FETCH_PROBE)
+        refetch_answer(r->conn, r->options.store, fetch, false);
+    else if (r->options.probe)
+        r->options.probe(r->options.ctx, fetch->offset);
+}
+
 static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
 {
     (void)n;
@@ -138,7 +146,7 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
     else if (frame.kind == FRAME_BACKFILL && r->state == RECEIVER_STREAMING)
         take_backfill(r, &frame);
     else if (frame.kind == FRAME_FETCH && r->state == RECEIVER_STREAMING)
-        refetch_answer(r->conn, r->options.store, &frame, false);
+        take_fetch(r, &frame);
     else if (frame.kind == FRAME_COPY && r->state == RECEIVER_STREAMING)
         refetch_deliver(&frame, 0, r->options.copy, r->options.ctx);
     else

@@ -66,6 +66,8 @@ struct receiver_options {
     /* Is asked for each report, and is no event. May be NULL. It also tells how long reads from
      * etcd take, or -1. */
     bool (*is_registered)(void *ctx, int64_t *out_etcd_ms);
+    /* Passes on sender_request_probe(). May be NULL. */
+    void (*probe)(void *ctx, int64_t bytes);
 };
 
 /* Starts connecting. */

@@ -76,6 +76,11 @@ bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offse
     return false;
 }
 
+void sender_request_probe(struct sender *sender, int64_t id, int64_t bytes)
+{
+    sender_request_copy(sender, id, FETCH_PROBE, bytes);
+}
+
 /* --- accepting --- */
 
 bool peer_become_link(struct peer *peer)

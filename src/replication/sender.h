@@ -90,6 +90,9 @@ void sender_drop_link(struct sender *sender, const struct replica_link *link);
 bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offset,
                          int64_t log_offset);
 
+/* Asks a follower that `is_registered` to time an upload of `bytes`, which may raise `etcd_ms`. */
+void sender_request_probe(struct sender *sender, int64_t id, int64_t bytes);
+
 /* Each changes the options of those names, also for the followers that are connected. */
 void sender_set_timing(struct sender *sender, int64_t heartbeat_ms, int64_t silence_ms);
 void sender_set_rate(struct sender *sender, int64_t batch_bytes, int64_t catch_up_bytes_per_second);

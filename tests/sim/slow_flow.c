@@ -83,6 +83,26 @@ TEST(slow, a_leader_hands_over_and_then_stops_delaying_sends)
     }
 }
 
+TEST(slow, a_leader_stays_if_its_followers_lack_the_bandwidth_to_lead)
+{
+    enum { BYTES_PER_SECOND = 250000, SEND_PAUSE_MS = 50 };
+    for (int is_narrow = 0; is_narrow <= 1; is_narrow++) {
+        struct scenario s = scenario_start(3, 2);
+        sim_slow_link(s.sim, s.leader->ip, SLOW_MS * 2 / 3, FOREVER_MS);
+        EACH_HOST(s.group, h)
+        {
+            if (is_narrow && h != s.leader)
+                sim_narrow_link(s.sim, h->ip, BYTES_PER_SECOND, FOREVER_MS);
+        }
+        group_producer_run(s.producer, SEND_PAUSE_MS);
+        sim_run_for(s.sim, HANDOVER_MS);
+        group_producer_run(s.producer, 0);
+        EXPECT(host_has_logged(s.leader, "the network of this leader is slow"));
+        EXPECT_EQ(replica_group_leader(s.group) == s.leader, is_narrow);
+        scenario_finish(&s);
+    }
+}
+
 TEST(slow, a_leader_that_was_slow_only_briefly_stays_even_if_sends_end)
 {
     struct scenario s = scenario_start(3, 2);
