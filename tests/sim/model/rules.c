@@ -1,5 +1,6 @@
 /* rules.c: rules copy the shared topics. The readers of the copies are owed the originals' ids. */
 #include "sim/model/consumers.h"
+#include "sim/model/stock_producer.h"
 
 enum { RULES = 2, PAUSE_MS = 4000 };
 
@@ -17,6 +18,8 @@ static void configure(struct model *m, void *state)
     (void)state;
     for (const struct copy_rule *r = rules; r < rules + RULES; r++) {
         struct history_topic target = {r->target, r->target_options, .is_local = model_draw(m, 2)};
+        if (r->source == TOPIC_FIFO && !rules_spread_ordered_copies(m))
+            target = (struct history_topic){r->target, "--queues 1 --type FIFO", .is_local = true};
         history_add_topic(&m->history, &target);
     }
 }

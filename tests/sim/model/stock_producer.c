@@ -120,9 +120,11 @@ static void send_next(struct stock_producer *p)
                                  .default_topic = SLICE("TBW102"),
                                  .default_topic_queue_nums = 4,
                                  .queue_id = queue.id};
-    /* Through a resize, a rule keeps only the order of message groups. */
+    /* The stock client does not send its selector's key, and a resize can move that key between any
+     * two queues. A rule cannot tell which target queue has the key's earlier copies, so with
+     * several of them the application must name the key. */
     struct buf properties = BUF_EMPTY;
-    if (model_state(p->model, "rules"))
+    if (model_state(p->model, "rules") && rules_spread_ordered_copies(p->model))
         properties_put_number(&properties, SLICE("__SHARDINGKEY"), key);
     header.properties = buf_slice(&properties);
     p->is_versioned =

@@ -14,4 +14,10 @@ struct stock_plan {
 /* Replaces the plan, if the run has the workload. */
 void stock_producer_plan(struct model *m, struct stock_plan plan);
 
+/* Returns whether the ordered rule of rules.c has several target queues in this seed. */
+static inline bool rules_spread_ordered_copies(const struct model *m)
+{
+    return m->options.seed % 3 != 0;
+}
+
 #endif

@@ -119,7 +119,10 @@ static bool slow_down(struct model *m, unsigned hosts, bool is_disk, enum reacti
     struct episode *e = &recovery_of(m)->episode;
     e->slow_hosts = hosts;
     e->is_disk = is_disk;
-    e->shape = model_draw(m, is_disk || hosts == ALL_HOSTS ? NARROW : NARROW + 1);
+    e->shape = model_draw(m, is_disk ? NARROW : NARROW + 1);
+    /* The bandwidth grows with the bodies. At the lower one, a full state batch of 13 KB silences
+     * the leader for longer than the followers' timeout, so they must take it for dead. */
+    if (e->shape == NARROW) e->body_bytes = hosts == ALL_HOSTS ? HUGE_BODY_BYTES : LARGE_BODY_BYTES;
     e->delay_ms = DELAY_MS + model_draw(m, DELAY_MS);
     e->period_ms = STALL_PERIOD_MS + model_draw(m, STALL_PERIOD_MS / 2);
     if (e->shape == STEADY && model_draw(m, 2)) e->send_gap_ms = LIGHT_GAP_MS;
@@ -134,7 +137,8 @@ static void slow_down_host(struct model *m, const struct episode *e, struct host
     int64_t ms = e->shape == JITTER ? model_draw(m, 2 * e->delay_ms) : e->delay_ms;
     if (e->shape == STALLS) ms = STALL_MS - (sim_now_ms(m->sim) - e->began_ms) % e->period_ms;
     /* A leader's link carries each message five times. */
-    int64_t bytes = e->reaction == DROPS_FOLLOWER ? LARGE_BODY_BYTES : 2 * LARGE_BODY_BYTES;
+    int64_t bytes = e->reaction == DROPS_FOLLOWER ? e->body_bytes : 2 * e->body_bytes;
+    if (e->slow_hosts == ALL_HOSTS) bytes += e->body_bytes; /* The log passes two narrow links. */
     if (e->is_disk)
         sim_process_delay_work(h->process, ms > 0 ? ms : 0);
     else if (e->shape == NARROW)

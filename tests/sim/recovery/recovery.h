@@ -8,7 +8,7 @@
 #define RELAY_ADDRESS GROUP_PROXY_IP ":8080"
 
 enum { RESUME_MS = 5000, DROP_MS = 10000, HANDOVER_MS = 45000 };
-enum { QUICK_MS = 200, SEND_GAP_MS = 500, LARGE_BODY_BYTES = 2000 };
+enum { QUICK_MS = 200, SEND_GAP_MS = 500, LARGE_BODY_BYTES = 2000, HUGE_BODY_BYTES = 12000 };
 
 /* What the group must do about a fault. */
 enum reaction { ANY_REACTION, STAYS_AS_IT_IS, DROPS_FOLLOWER, HANDS_OVER };
@@ -21,6 +21,7 @@ struct episode {
     bool is_disk;
     enum slow_shape shape;
     int delay_ms, period_ms;
+    int body_bytes;             /* to which messages are padded */
     int64_t next_ms;            /* when the slowness changes */
     int64_t quick_from_ms;      /* Later sends must be quick; 0: none must. */
     int send_gap_ms;            /* the longest; 0: SEND_GAP_MS */

@@ -32,7 +32,6 @@ struct orderly_consumer {
     int reader;
     int64_t heartbeat_ms, renew_ms, relock_ms; /* when each is due */
     int64_t locked_until_ms;
-    int64_t slowly_locked_ms; /* when it last lacked its locks behind a slow link */
     struct pulled_queue queues[QUEUES];
     int delivered; /* It lacks no acknowledged message before this one. */
 };
@@ -122,8 +121,8 @@ static void send_next(struct stock_clients *all)
     all->in_flight = history_add(&m->history, TOPIC_FIFO, key);
     if (!all->in_flight) return;
     all->first_try_ms[m->history.count - 1] = all->trying_ms;
-    char body[LARGE_BODY_BYTES + 1];
-    int width = recovery_of(m)->episode.shape == NARROW ? LARGE_BODY_BYTES : 0;
+    char body[HUGE_BODY_BYTES + 1];
+    int width = recovery_of(m)->episode.body_bytes;
     snprintf(body, sizeof body, "%-*s", width, all->in_flight->id);
     struct send_header header = {.producer_group = SLICE("stock"),
                                  .topic = all->topic,
@@ -276,8 +275,6 @@ static bool is_due(struct stock_clients *all, int64_t *due_ms, int period_ms)
 static void step_consumer(struct orderly_consumer *c)
 {
     bool is_locked = now(c->all) < c->locked_until_ms;
-    const struct episode *episode = &recovery_of(c->all->model)->episode;
-    if (!is_locked && episode->slow_hosts && !episode->is_disk) c->slowly_locked_ms = now(c->all);
     if (is_due(c->all, &c->heartbeat_ms, POLL_MS)) send_heartbeat(c);
     if (is_due(c->all, &c->renew_ms, RENEW_MS) ||
         (!is_locked && is_due(c->all, &c->relock_ms, RELOCK_MS)))
@@ -301,8 +298,7 @@ static void check_deliveries(struct orderly_consumer *c)
         const struct send *s = &m->history.sends[c->delivered];
         if (s == c->all->in_flight) return;
         if (!s->is_acknowledged || s->is_consumed[c->reader]) continue;
-        int64_t tried_ms = c->all->first_try_ms[c->delivered];
-        if (is_overdue(c->all, tried_ms + (c->slowly_locked_ms >= tried_ms ? RELOCK_MS : 0)))
+        if (is_overdue(c->all, c->all->first_try_ms[c->delivered]))
             ledger_fail(m->ledger, "paused: %.*s lacks message %s %d ms after its first try",
                         SLICE_ARG(group_of(c)), s->id, RESUME_MS);
         return;
