@@ -24,7 +24,7 @@
 #include <stdlib.h>
 
 enum { PERIOD_MIN_MS = 10000, PERIOD_MAX_MS = 60000, UNREGISTER_TIMEOUT_MS = 1000, CHANGE_TIMEOUT_MS = 3000 };
-enum { FIRST_PERIOD_MS = 1000 };
+enum { REPEAT_MS = 1000 };
 /* Once one name server has a change, its caller waits only so long for the others. */
 enum { OTHERS_TIMEOUT_MS = 1000 };
 /* Changes go before a list of all topics that is due, but only so many in a row. */
@@ -50,6 +50,7 @@ struct name_server {
     struct list waiting[STAGE_COUNT]; /* struct told */
     struct timer next;              /* Sends what is due. */
     struct timer silence;           /* Ends the rounds of callers that cannot wait longer. */
+    struct timer repeat;            /* See repeat_list(). */
     bool is_hurried;                /* `silence` was shortened. */
     /* What is due. */
     struct map changed;             /* names of topics -> this server */
@@ -96,6 +97,7 @@ struct registration {
     struct signer *signer;          /* NULL without credentials */
     int64_t id;
     struct addr follower_address;
+    const struct registration *successor; /* NULL unless this follower has been promoted */
     struct list servers;
     struct name_server_watch watch;
     struct timer regular;
@@ -283,6 +285,8 @@ static void take_outcome(struct name_server *s, err_t e, const struct rpc_reply 
     if (!e) take_reply(s, reply->frame);
     if (!e && has_all_topics) s->conn_id = rpc_peer_conn_id(s->peer);
     name_server_watch_note(&s->watched, reply);
+    bool is_new_contact = !s->registered && (!e || !s->complained);
+    if (reply && is_new_contact && s->owner->options.role) timer_start(s->owner->tasks, &s->repeat, REPEAT_MS);
     log_outcome(s, e);
     if (b) broker_name_servers(b)->know_absent_groups = is_remembered(s->owner);
     err_free(e);
@@ -512,6 +516,7 @@ static void send_next(void *ctx)
     struct name_server *s = ctx;
     struct registration *r = s->owner;
     if (s->is_busy || s->is_dropped || r->ended || r->is_held) return;
+    if (r->successor && !r->successor->is_held) return;
     if (r->broker && broker_delays_registration(r->broker)) return;
     if (s->wants_changes && !s->is_outdated) s->is_outdated = !registration_fits(r->broker, &s->changed);
     if (s->frame_body.n) send_frame(s);
@@ -519,6 +524,21 @@ static void send_next(void *ctx)
     else if (s->wants_changes && s->changes_in_row < CHANGES_IN_ROW_MAX) send_changes(s);
     else if (s->is_in_parts) send_part(s);
     else if (s->wants_list) check_or_send_list(s);
+}
+
+static void want_list(struct name_server *s)
+{
+    s->wants_list = true;
+    s->is_outdated |= !s->wants_changes && !has_current_version(s);
+}
+
+/* A request of the replica's former role, or from before an outage, came by another connection. If
+ * the name server has read it later than the first one of this connection, the entry is wrong. */
+static void repeat_list(void *ctx)
+{
+    struct name_server *s = ctx;
+    want_list(s);
+    send_next(s);
 }
 
 /* Registers all topics with a name server that was lost and answers again. */
@@ -567,8 +587,7 @@ static void register_all_topics(struct registration *r)
     r->deleted = false;
     LIST_EACH(&r->servers, node) {
         struct name_server *s = LIST_OWNER(node, struct name_server, node);
-        s->wants_list = true;
-        s->is_outdated |= !s->wants_changes && !has_current_version(s);
+        want_list(s);
         join_round(s, round, STAGE_LIST);
     }
     registration_resume(r);
@@ -636,6 +655,7 @@ static struct name_server *add_server(struct registration *r, struct slice addre
     for (int stage = 0; stage < STAGE_COUNT; stage++) list_init(&s->waiting[stage]);
     timer_init(&s->next, send_next, s);
     timer_init(&s->silence, on_silence, s);
+    timer_init(&s->repeat, repeat_list, s);
     const struct broker_options *o = &r->options;
     struct rpc_options options = rpc_options_default();
     struct rpc_service service = name_server_watch_service(&s->watched);
@@ -659,6 +679,7 @@ static void drop_server(struct name_server *s)
     master_check_free(s->check);
     end_all_rounds(s, false);
     timer_stop(s->owner->tasks, &s->next);
+    timer_stop(s->owner->tasks, &s->repeat);
     map_done(&s->changed);
     buf_done(&s->frame_body);
     registration_frame_cancel(s->frame);
@@ -769,10 +790,6 @@ void registration_release(struct registration *r)
 {
     r->is_held = false;
     registration_configured(r);
-    /* A replica that leads right after its start has just registered as a follower. If that request
-     * arrives later, it replaces the leader's entry. */
-    if (r->regular.armed && r->options.role && !r->options.definitions->is_takeover)
-        timer_start(r->tasks, &r->regular, FIRST_PERIOD_MS);
 }
 
 struct registered_master registration_master(const struct registration *r)
@@ -970,6 +987,11 @@ bool follower_reaches_name_server(const struct follower_registration *f)
 void follower_registration_configured(struct follower_registration *f)
 {
     registration_configured(f->registration);
+}
+
+void follower_registration_yield(struct follower_registration *f, const struct broker *leader)
+{
+    f->registration->successor = feature_registration(leader);
 }
 
 void follower_registration_end(struct follower_registration *f, void (*done)(void *ctx), void *ctx)

@@ -40,6 +40,9 @@ bool follower_reaches_name_server(const struct follower_registration *f);
 bool broker_reaches_name_server(const struct broker *b);
 /* Registers again, with the name servers that the configuration has now. */
 void follower_registration_configured(struct follower_registration *f);
+/* Stops registering as soon as `leader` registers the same address. The connections stay open,
+ * because a name server drops an entry with its connection. Free `f` before `leader`. */
+void follower_registration_yield(struct follower_registration *f, const struct broker *leader);
 /* Unregisters. `done` runs when all name servers have answered or timed out: maybe inside this
  * call, and at the latest inside follower_registration_free(), which it must not call itself. */
 void follower_registration_end(struct follower_registration *f, void (*done)(void *ctx), void *ctx);

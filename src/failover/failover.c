@@ -82,7 +82,7 @@ static void steer_front(struct failover *node)
         replica_front_hold(node->front);
 }
 
-static void end_registration(struct failover *node)
+void node_end_registration(struct failover *node)
 {
     follower_registration_free(node->registration);
     node->registration = NULL;
@@ -94,7 +94,7 @@ static void steer_registration(struct failover *node)
     if (node->stop.stage >= STOP_UNREGISTER) return;
     bool leads = node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING;
     bool is_replaced = node->broker && node->broker_registered;
-    if (is_replaced || node->registered_id != node->id) end_registration(node);
+    if (is_replaced || node->registered_id != node->id) node_end_registration(node);
     if (leads || node->registration || node->id < 0) return;
     node->registered_id = node->id;
     node->registration =
@@ -217,7 +217,7 @@ static void step_removed(struct failover *node)
         err_drop(leader_end(node), "the store recovers when it is opened");
     }
     follower_disconnect(node);
-    end_registration(node);
+    node_end_registration(node);
     if (!node->has_registered) on_first_registration(node);
     node->stop.hurried = true;
     stop_step(node);
@@ -353,7 +353,7 @@ err_t failover_free(struct failover *node)
     local_store_abandon(node);
     repair_free(node);
     node->has_registered = true;
-    end_registration(node);
+    node_end_registration(node);
     if (node->front) replica_front_free(node->front);
     cluster_source_done(node);
     record_view_done(node);

@@ -157,6 +157,7 @@ static void start_broker(struct failover *node)
         return;
     }
     node->phase = PHASE_LEADING;
+    if (node->registration) follower_registration_yield(node->registration, node->broker);
     node->trouble[0] = node->forwarding_to[0] = 0;
     node->leader.set.join_offset = store_replicate_position(node->store);
     log_info("failover.leading id=%" PRId64 " epoch=%d ms=%" PRId64, node->id, node->role.epoch,
@@ -173,6 +174,7 @@ err_t leader_end(struct failover *node)
     node->phase = PHASE_FOLLOWING;
     let_others_go_first(node);
     if (!node->broker) return NULL;
+    node_end_registration(node); /* It has yielded to the broker. The next step registers anew. */
     node->led_until_ms = node_now(node);
     return local_store_close(node);
 }

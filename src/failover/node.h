@@ -227,6 +227,8 @@ static inline int64_t node_now(const struct failover *node)
 
 /* Runs the step functions in the next turn. */
 void node_wake(struct failover *node);
+/* Frees the follower's registration, if there is one. */
+void node_end_registration(struct failover *node);
 
 /* Returns this replica's entry in the record, or NULL. */
 struct group_member *node_self(struct failover *node);

@@ -268,6 +268,7 @@ flow_program(drain_flow_test
 
 flow_program(definitions_flow_test
   SOURCES
+    cluster/role_change_flow.c
     definitions/accounts_flow.c
     definitions/membership_flow.c
   USES managed_kit)
