@@ -200,12 +200,18 @@ static bool is_calm(const struct failover *node)
     return node->phase == PHASE_FOLLOWING && node->follower.streaming;
 }
 
-/* A read that a stall has delayed ends with it. At a fixed period, later reads could miss all
- * stalls of a regular series. */
+static bool suspects_stalls(const struct failover *node)
+{
+    for (size_t i = 0; node->phase == PHASE_LEADING && i < node->leader.set.count; i++)
+        if (node->leader.set.peers[i].pace.is_slow) return true;
+    return node->view.reads.delay_ms >= DELAYED_READ_MS;
+}
+
+/* At a fixed period, reads could miss all stalls of a regular series. */
 static int64_t poll_period_ms(struct failover *node)
 {
     if (!is_calm(node)) return BUSY_POLL_MS;
-    if (node->view.reads.delay_ms < DELAYED_READ_MS) return CALM_POLL_MS;
+    if (!suspects_stalls(node)) return CALM_POLL_MS;
     return CALM_POLL_MS - (int64_t)random_below(&node->random, CALM_POLL_MS / 2);
 }
 

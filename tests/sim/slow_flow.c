@@ -83,6 +83,23 @@ TEST(slow, a_leader_hands_over_and_then_stops_delaying_sends)
     }
 }
 
+TEST(slow, a_leader_notices_stalls_that_fall_between_its_regular_reads_from_etcd)
+{
+    enum { STALL_MS = 700, PERIOD_MS = 3000, STALLS = 12, POLL_MS = 1000, SEND_PAUSE_MS = 200 };
+    for (int phase_ms = 0; phase_ms < POLL_MS; phase_ms += POLL_MS / 5) {
+        struct scenario s = scenario_start(3, 2);
+        group_producer_run(s.producer, SEND_PAUSE_MS);
+        sim_run_for(s.sim, PERIOD_MS + phase_ms);
+        for (int i = 0; i < STALLS; i++) {
+            sim_isolate(s.sim, s.leader->ip, STALL_MS);
+            sim_run_for(s.sim, PERIOD_MS);
+        }
+        group_producer_run(s.producer, 0);
+        EXPECT(host_has_logged(s.leader, "the network of this leader is slow"));
+        scenario_finish(&s);
+    }
+}
+
 TEST(slow, a_leader_stays_if_its_followers_lack_the_bandwidth_to_lead)
 {
     enum { BYTES_PER_SECOND = 250000, SEND_PAUSE_MS = 50 };
