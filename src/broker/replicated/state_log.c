@@ -16,6 +16,7 @@
 
 enum {
     RETRY_MS = 1000,
+    CONGESTED_MS = 3000, /* after a record stayed unconfirmed for a whole tick */
     RECORD_MAX_BYTES = 256 << 10,
     /* So much of a large batch is unconfirmed at a time, and sends wait behind no more. */
     PORTION_BYTES = 1 << 20,
@@ -311,14 +312,23 @@ static void run_soon(void *ctx)
     if (is_urgent && may_append(log)) state_log_append(log);
 }
 
-/* A full batch in a newer log file releases the older files for cleaning (RP5). */
+static void note_congestion(struct state_log *log)
+{
+    if (store_log_visible(log->broker->store) < log->tick_log_end)
+        log->congested_until_ms = tasks_mono_ms(log->broker->tasks) + CONGESTED_MS;
+    log->tick_log_end = store_log_max(log->broker->store);
+}
+
+/* A full batch in a newer log file releases the older files for cleaning (RP5). On a congested
+ * link it would hold up sends and a handover, so it may wait for one more file. */
 static bool holds_back_cleaning(const struct state_log *log)
 {
     struct store *store = log->broker->store;
     int64_t file_bytes = store_log_file_bytes(store);
     int64_t end = store_log_max(store);
     if (log->flight.active && log->flight.full) return false;
-    return end / file_bytes > log->full_log_end / file_bytes &&
+    int64_t spare_files = tasks_mono_ms(log->broker->tasks) < log->congested_until_ms ? 1 : 0;
+    return end / file_bytes > log->full_log_end / file_bytes + spare_files &&
            end - log->full_log_end >= FULL_BATCH_FACTOR * (int64_t)state_image_bytes(&log->image);
 }
 
@@ -327,6 +337,7 @@ static void run_tick(void *ctx)
     struct state_log *log = ctx;
     timer_start(log->broker->tasks, &log->tick, STATE_TICK_MS);
     advance_flight(log);
+    note_congestion(log);
     if (holds_back_cleaning(log)) log->needs_full = true;
     if (may_append(log)) state_log_append(log);
     const char *why = obstacle(log);

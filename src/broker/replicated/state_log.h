@@ -56,6 +56,9 @@ struct state_log {
     int64_t full_log_end;
     size_t replay_cost; /* of the batches since, in bytes */
 
+    int64_t tick_log_end;       /* the end of the commit log at the last tick */
+    int64_t congested_until_ms; /* monotonic */
+
     struct flight flight;
     int64_t retry_ms; /* monotonic; after a failure no batch starts before it */
     bool has_failed;  /* the last batch did */

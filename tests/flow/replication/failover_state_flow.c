@@ -558,6 +558,35 @@ static void fill_log(struct flow *f, int messages)
     sim_run_for(f->sim, 15000);
 }
 
+/* Sends up to the middle of that log file. Returns the file of the last full batch. */
+static int64_t send_into_file(struct replicas *replicas, int64_t file)
+{
+    static char body[4001];
+    memset(body, 'x', sizeof body - 1);
+    int64_t file_bytes = store_log_file_bytes(replicas->leader);
+    while (store_log_max(replicas->leader) < file * file_bytes + file_bytes / 2) {
+        send_ok(replicas->flow, "T", body);
+        sim_run_for(replicas->flow->sim, STATE_TICK_MS);
+    }
+    return replicas->flow->broker->state_log->full_log_end / file_bytes;
+}
+
+TEST(failover_state, slow_confirmations_put_off_a_full_batch_by_at_most_one_log_file)
+{
+    enum { FILE_BYTES = 131072 };
+    struct replicas *replicas =
+        start(SETTINGS("mappedFileSizeCommitLog=131072", "flushDiskType=SYNC_FLUSH"));
+    struct flow *f = replicas->flow;
+    sim_process_delay_work(f->process, 300);
+    EXPECT_EQ(send_into_file(replicas, 1), 0);
+    EXPECT_EQ(send_into_file(replicas, 2), 2);
+    EXPECT_EQ(send_into_file(replicas, 3), 2);
+    sim_process_delay_work(f->process, 0);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(f->broker->state_log->full_log_end / FILE_BYTES, 3);
+    replicas_stop(replicas);
+}
+
 TEST(failover_state, a_new_follower_gets_state_and_queue_offsets_of_a_cleaned_log)
 {
     struct replicas *replicas =
