@@ -6,6 +6,7 @@
  * "value VALUE", "swapped VALUE" or "error CODE TEXT". Further commands:
  *
  *     fill PREFIX COUNT BYTES     writes COUNT keys at once; negative BYTES deletes them
+ *     pad KEY BYTES               swaps BYTES spaces for themselves, as a bandwidth probe does
  *     list PREFIX AFTER REVISION  describes one page
  *     watch PREFIX REVISION       prints a line for each callback, until an error
  *     compact REVISION
@@ -89,6 +90,15 @@ static void fill(struct probe *probe, const char *prefix, size_t count, int64_t 
     etcd_commit(probe->etcd, &(struct etcd_txn){&absent, 1, writes, count}, print_commit, probe);
 }
 
+static void pad(struct probe *probe, const char *key, size_t bytes)
+{
+    struct buf spaces = BUF_EMPTY;
+    memset(buf_take(&spaces, bytes), ' ', bytes);
+    etcd_swap(probe->etcd, slice_text(key), buf_slice(&spaces), buf_slice(&spaces), print_result,
+              probe);
+    buf_done(&spaces);
+}
+
 /* Blocking the loop on the input is harmless here: nothing else is in flight. */
 static void run_next_command(struct probe *probe)
 {
@@ -102,6 +112,8 @@ static void run_next_command(struct probe *probe)
                   slice_text(value), print_result, probe);
     } else if (sscanf(line, "fill %99s %99s %99s", key, number, value) == 3) {
         fill(probe, key, (size_t)number_of(number), number_of(value));
+    } else if (sscanf(line, "pad %99s %99s", key, number) == 2) {
+        pad(probe, key, (size_t)number_of(number));
     } else if (sscanf(line, "list %99s %99s %99s", key, after, number) == 3) {
         struct etcd_range range = {slice_text(key), slice_text(strcmp(after, "-") ? after : NULL),
                                    number_of(number)};
