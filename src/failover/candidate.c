@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "failover/election.h"
+#include "store/compacted_copy.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -96,12 +97,23 @@ bool candidate_accept_election(struct failover *node)
     return false;
 }
 
+static bool is_store_complete(struct failover *node)
+{
+    struct compacted_place gap;
+    if (!store_log_min(node->store)) return true; /* even if no checkpoint shows its state yet */
+    return state_mirror_bytes(node->mirror) &&
+           (!store_has_compacted_topics(node->store) ||
+            store_find_compacted_gap(node->store, &gap) == COMPACTED_COMPLETE);
+}
+
 bool candidate_overrule(struct failover *node, const struct group_member *self)
 {
     const struct group_record *record = &node->view.record;
     struct candidate *candidate = &node->candidate;
-    if (node->follower.receiver || !election_may_overrule(record, self, own_log(node)))
-        return false;
+    if (node->follower.receiver || !record->provisional.is_set) return false;
+    struct replica_log log = own_log(node);
+    log.is_complete = is_store_complete(node);
+    if (!election_may_overrule(record, self, log)) return false;
     if (candidate->overruled_epoch != record->epoch) {
         if (candidate->overruled_count == OVERRULED_EPOCHS_MAX) return false;
         candidate->overruled_count++;

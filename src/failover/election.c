@@ -32,8 +32,9 @@ bool election_may_overrule(const struct group_record *record, const struct group
     bool has_followed = epochs_last(log.epochs) >= record->epoch;
     if (!leader.is_set || member->id == record->leader_id || has_followed) return false;
     if (member->was_in_sync && epoch_before(log, log.confirmed) > leader.epoch) return true;
-    /* Any other member may lack compacted messages (F8). */
-    if (!member->was_in_sync && !member->is_restored) return false;
+    /* The replica that failed first has left the set, but may have more than an old copy. */
+    bool is_intact = log.is_complete && record->unclean_epoch <= epochs_last(log.epochs);
+    if (!member->was_in_sync && !member->is_restored && !is_intact) return false;
     return log.end > leader.end && epoch_before(log, leader.end) == leader.epoch;
 }
 

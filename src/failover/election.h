@@ -12,6 +12,7 @@
 struct replica_log {
     const struct epoch_list *epochs;
     int64_t end, confirmed;
+    bool is_complete; /* The store has the broker's state and all compacted messages (F8). */
 };
 
 /* Returns where the log ends. */

@@ -129,6 +129,23 @@ TEST(restore, an_old_snapshot_of_the_recorded_leader_gives_way)
     start_old_copy_first(FROM_SNAPSHOT, true, true);
 }
 
+TEST(restore, an_old_snapshot_gives_way_to_the_leader_that_failed_first)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct backup backup = back_up(s.follower);
+    scenario_send(&s, 20);
+    host_kill(s.leader, STAY_DOWN);
+    scenario_await_leader(&s, s.leader);
+    EXPECT_EQ(scenario_set_size(&s), 2);
+    kill_all(&s);
+    keep_consumers_away(&s, s.third);
+    restore(s.follower, backup, FROM_SNAPSHOT);
+    start_and_wait(s.follower);
+    start_and_wait(s.leader);
+    EXPECT(replica_group_leader(s.group) == s.leader);
+    finish(&s, backup);
+}
+
 TEST(restore, an_old_point_that_starts_first_waits)
 {
     start_old_copy_first(FROM_BUCKET, false, true);
