@@ -104,12 +104,24 @@ static int64_t limit_wait_ms(const struct in_sync_set *set, int64_t wait_ms)
     return wait_ms < set->facts.send_timeout_ms / 2 ? wait_ms : set->facts.send_timeout_ms / 2;
 }
 
+/* If all followers are slow, leaving one out helps little, and it would return at once. */
+static int64_t lag_limit_ms(const struct in_sync_set *set)
+{
+    int64_t limit_ms = limit_wait_ms(set, set->facts.max_behind_ms);
+    int slow = 0;
+    for (const struct peer *peer = set->peers; peer < set->peers + set->count; peer++) {
+        if (peer->recorded && !peer->pace.is_slow) return limit_ms;
+        slow += peer->recorded;
+    }
+    return slow > 1 && 2 * limit_ms <= set->facts.max_behind_ms ? 2 * limit_ms : limit_ms;
+}
+
 bool in_sync_set_is_lagging(const struct in_sync_set *set, const struct peer *peer)
 {
     int64_t since_ms =
         peer->caught_up_ms > peer->changed_ms ? peer->caught_up_ms : peer->changed_ms;
     return peer->offset < set->facts.durable &&
-           set->facts.now_ms - since_ms > limit_wait_ms(set, set->facts.max_behind_ms) &&
+           set->facts.now_ms - since_ms > lag_limit_ms(set) &&
            pace_waits_longer(since_ms, &set->pace, set->facts.now_ms);
 }
 

@@ -5,6 +5,7 @@
 #include "broker/quota/holdings.h"
 #include "broker/quota/tenant.h"
 #include "broker/replicated/replicated.h"
+#include "broker/write_gate.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_queue.h"
@@ -18,6 +19,21 @@ static void pin_topics(struct broker *b, const struct lock_reply *locked)
         if (topic.n && !map_put(&seen, topic, b)) topic_pin(b, topic);
     }
     map_done(&seen);
+}
+
+/* A leader that lacks replicas may have been replaced, so it grants and extends no lock. But its
+ * successor keeps each lock for LOCK_LIVES_MS, and a client trusts a reply for only 30 s. */
+static void repeat_grants(struct broker *b, struct call *call, struct slice stored_as, const struct lock_request *r)
+{
+    enum { GRANT_AGE_MAX_MS = 25000 };
+    for (size_t i = 0; i < r->queues.count; i++) {
+        int64_t age_ms;
+        const char *holder = stored_as.p ? locks_holder(&b->locks, stored_as, &r->queues.items[i], &age_ms) : NULL;
+        if (holder && age_ms <= GRANT_AGE_MAX_MS && slice_eq(slice_text(holder), r->client_id)) continue;
+        call_fail(call, err_new(ERR_NOT_AVAILABLE, "%s", write_gate_refusal(b)));
+        return;
+    }
+    reply_bean(call, NULL, NULL, &lock_reply_bean, &(struct lock_reply){.queues = {r->queues.items, r->queues.count}});
 }
 
 /* An orderly consumer asks for its queues; it gets those that nobody else holds. Facts: docs/internals/protocol/remoting.md A10 */
@@ -37,6 +53,11 @@ void handle_lock(struct broker *b, struct call *call)
     struct lock_reply reply = {.queues = {NULL, 0}};
     struct class_request sender = {.conn = call->conn, .group = r.group, .client_id = r.client_id};
     struct slice stored_as = classes_resolve(b, &sender);
+    if (replicated_is_on(b) && write_gate_refusal(b)) {
+        repeat_grants(b, call, stored_as, &r);
+        arena_done(&arena);
+        return;
+    }
     struct tenant tenant = tenant_of_call(b, call);
     struct lock_holder holder = {r.client_id, tenant.is_super ? SLICE("") : tenant.user, holdings_lock_pool(b)};
     for (size_t i = 0; stored_as.p && i < r.queues.count; i++) {

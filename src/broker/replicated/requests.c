@@ -5,6 +5,7 @@
 #include "broker/write_gate.h"
 #include "codec/remoting/request_facts.h"
 #include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -13,6 +14,8 @@ err_t replicated_check_request(const struct broker *b, int32_t code)
 {
     const char *why = replicated_is_on(b) ? write_gate_refusal(b) : NULL;
     if (!why || request_facts(code)->effect != EFFECT_REPLICATES) return NULL;
+    if (code == REQUEST_LOCK_BATCH_MQ && b->state_log->confirmed_lock_changes == b->locks.changes)
+        return NULL; /* Its handler then only repeats recent grants. */
     return err_new(ERR_NOT_AVAILABLE, "%s", why);
 }
 

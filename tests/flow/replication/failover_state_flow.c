@@ -449,6 +449,11 @@ TEST(failover_state, no_lock_is_granted_or_renewed_without_the_replicas)
     sim_run_for(f->sim, OFFSETS_MS);
     EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), 1);
     replicas->role.refusal = "too few replicas";
+    EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "two"), -RESPONSE_SERVICE_NOT_AVAILABLE);
+    /* A grant is repeated only while the client's 30 s end within a successor's lease. */
+    sim_run_for(f->sim, LOCK_LIVES_MS / 3);
+    EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), 1);
+    sim_run_for(f->sim, LOCK_LIVES_MS / 6);
     EXPECT_EQ(lock(f, REQUEST_LOCK_BATCH_MQ, "one"), -RESPONSE_SERVICE_NOT_AVAILABLE);
     replicas_stop(replicas);
 }
