@@ -1,15 +1,13 @@
 #include "backup/bucket.h"
 
-#include "base/backoff.h"
 #include "base/map.h"
 #include "base/memory_budget.h"
+#include "object_store/retry.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    RETRY_FIRST_MS = 100,
-    RETRY_MAX_MS = 5000,
     CORRUPT_READS_MAX = 3, /* So many equal reads that fail their check show a corrupt object. */
     SPARES_MAX = 4,
 };
@@ -25,20 +23,20 @@ struct bucket {
     size_t spare_count;
 };
 
-/* At any time a worker, the object store or the timer has it. */
+/* At any time a worker, the object store or the retry has it. */
 struct transfer {
     struct list_node node;
     struct bucket *bucket;
     struct bucket_request request; /* `done` is NULL once it is cancelled. */
     struct object_call call;
     struct work work;
-    struct timer retry;
+    struct object_retry retry;
     char *after;
     struct buf sealed;
     struct slice opened;
     err_t work_error; /* The worker sets it. */
     err_t error;
-    int failures, corrupt_reads;
+    int corrupt_reads;
     uint64_t read_hash, corrupt_hash; /* Of this read and the previous one; 0 for a first read. */
     size_t counted_bytes;
 };
@@ -99,25 +97,23 @@ static void finish(struct transfer *t, err_t e)
     free_if_unused(bucket);
 }
 
-static void send_call(void *ctx)
+static void send_call(struct transfer *t)
 {
-    struct transfer *t = ctx;
-    object_store_start(t->bucket->objects, &t->call);
+    object_retry_start(&t->retry, t->bucket->tasks, t->bucket->objects, &t->call);
 }
 
 static void end_attempt(struct transfer *t, err_t e)
 {
-    bool repeats = err_code(e) == ERR_NOT_AVAILABLE ? ++t->failures != t->bucket->attempts
-                                                    : e && err_code(e) != ERR_NOT_FOUND &&
-                                                          ++t->corrupt_reads < CORRUPT_READS_MAX;
-    if (!repeats || !t->request.done) {
+    bool is_corrupt = e && err_code(e) != ERR_NOT_AVAILABLE && err_code(e) != ERR_NOT_FOUND;
+    bool repeats = is_corrupt ? t->request.done && ++t->corrupt_reads < CORRUPT_READS_MAX
+                              : object_retry_again(&t->retry, e);
+    if (!repeats) {
         finish(t, e);
         return;
     }
     err_free(t->error);
     t->error = e;
-    timer_start(t->bucket->tasks, &t->retry,
-                backoff_after_ms(t->failures, RETRY_FIRST_MS, RETRY_MAX_MS));
+    if (is_corrupt) object_store_start(t->bucket->objects, &t->call);
 }
 
 /* Thread: worker. */
@@ -198,7 +194,7 @@ void bucket_start(struct bucket *bucket, const struct bucket_request *request)
     t->call.after = t->after = request->after ? must_strdup(request->after) : NULL;
     t->call.done = on_answered;
     snprintf(t->call.key, sizeof t->call.key, "%s", request->key);
-    timer_init(&t->retry, send_call, t);
+    t->retry.attempts = bucket->attempts;
     list_add(&bucket->transfers, &t->node);
     if (request->method != OBJECT_PUT) {
         send_call(t);
@@ -214,9 +210,7 @@ void bucket_cancel(struct bucket *bucket)
     LIST_EACH(&bucket->transfers, node) {
         struct transfer *t = LIST_OWNER(node, struct transfer, node);
         t->request.done = NULL;
-        if (!t->retry.armed) continue;
-        timer_stop(bucket->tasks, &t->retry);
-        free_transfer(t);
+        object_retry_cancel(&t->retry);
     }
 }
 

@@ -49,7 +49,7 @@ err_t tier_visit_start(const struct backup_source *source, struct tier_position 
         .broker_name = must_strdup(source->broker_name),
         .position = position,
         .verifies = verified,
-        .retries = READER_ATTEMPTS - 1,
+        .retry.attempts = READER_ATTEMPTS,
         .known = buf_slice(&visit->known),
         .done = on_walked,
     };
@@ -62,6 +62,7 @@ void tier_visit_abandon(struct tier_visit *visit)
 {
     if (!visit) return;
     visit->done = NULL;
+    object_retry_cancel(&visit->walk.retry);
     object_store_close(visit->walk.objects);
     visit->walk.objects = NULL;
 }

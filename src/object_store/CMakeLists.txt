@@ -4,6 +4,7 @@ room(object_store
     directory/files.c
     names.c
     object_store.c
+    retry.c
     s3/bucket.c
     s3/credentials.c
     s3/exchange.c

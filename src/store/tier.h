@@ -7,6 +7,7 @@
 #ifndef SKYLARK_STORE_TIER_H
 #define SKYLARK_STORE_TIER_H
 
+#include "object_store/retry.h"
 #include "base/buf.h"
 #include "store/store.h"
 
@@ -80,7 +81,8 @@ struct tier_walk {
     const char *cluster, *broker_name;
     struct tier_position position;
     bool verifies;      /* Downloads each object, and checks its blocks on a worker. */
-    int retries;        /* Of each download, if the object store is not available. */
+    /* Of each download. Set its limits, and cancel it when `objects` is closed. */
+    struct object_retry retry;
     struct slice known; /* The `manifest` of an earlier walk, whose objects are left out. */
     /* Gets the key of each object, the manifest included. May be NULL. */
     void (*each)(struct tier_walk *walk, const char *key);

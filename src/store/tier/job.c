@@ -1,13 +1,13 @@
 #include "store/tier/state.h"
 
-#include "base/backoff.h"
 #include "base/log.h"
+#include "object_store/retry.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FIRST_PAUSE_MS = 100, MAX_PAUSE_MS = 5000, LOG_INTERVAL_MS = 60000 };
+enum { LOG_INTERVAL_MS = 60000 };
 
 static void begin(struct tier_job *job, tier_step *next)
 {
@@ -154,7 +154,7 @@ static void report(struct tier_job *job, const char *error)
 void tier_job_retry(struct tier_job *job, const char *error, tier_step *next)
 {
     if (error) report(job, error);
-    job->pause_ms = backoff_next_ms(job->pause_ms, FIRST_PAUSE_MS, MAX_PAUSE_MS);
+    job->pause_ms = object_retry_next_pause_ms(job->pause_ms);
     tier_job_pause(job, job->pause_ms, next);
 }
 

@@ -8,7 +8,6 @@ struct walker {
     char group[OBJECT_PREFIX_BYTES];
     struct object_call call;
     struct work work;
-    int failures;
     struct manifest *manifest, *known;
     size_t segment;
     uint32_t object;
@@ -87,7 +86,7 @@ static void on_checked(struct work *work)
     for (; visits && find_object(w); w->object++) {
         report_key(w);
         if (!w->walk->verifies) continue;
-        object_store_start(w->walk->objects, &w->call);
+        object_retry_start(&w->walk->retry, w->walk->tasks, w->walk->objects, &w->call);
         return;
     }
     finish(w, w->e);
@@ -96,12 +95,10 @@ static void on_checked(struct work *work)
 static void on_downloaded(struct object_call *call, err_t e)
 {
     struct walker *w = LIST_OWNER(call, struct walker, call);
-    if (err_code(e) == ERR_NOT_AVAILABLE && w->walk->objects && w->failures++ < w->walk->retries) {
+    if (object_retry_again(&w->walk->retry, e)) {
         err_drop(e, "the download is repeated");
-        object_store_start(w->walk->objects, call);
         return;
     }
-    w->failures = 0;
     if (e) {
         finish(w, e);
         return;
@@ -124,5 +121,5 @@ void store_tier_walk(struct tier_walk *walk)
     object_group_prefix(walk->cluster, walk->broker_name, w->group);
     tier_key_of_manifest(w->group, walk->position, w->call.key);
     report_key(w);
-    object_store_start(walk->objects, &w->call);
+    object_retry_start(&walk->retry, walk->tasks, walk->objects, &w->call);
 }

@@ -9,6 +9,7 @@
 #define SKYLARK_STORE_TIER_READ_CACHE_H
 
 #include "base/map.h"
+#include "object_store/retry.h"
 #include "store/tier/core.h"
 
 enum {
@@ -50,6 +51,7 @@ struct block {
 
 struct download {
     struct object_call call;
+    struct object_retry retry;
     struct work work;
     struct block_cache *cache;
     const struct seal_keys *keys;
@@ -103,6 +105,8 @@ void block_cache_count(struct block_cache *cache, int64_t bytes);
 
 /* Starts downloads of queued blocks, as far as the limit allows. */
 void downloads_start(struct block_cache *cache);
+/* Ends the retries of all downloads. */
+void downloads_stop(struct block_cache *cache);
 /* Logs and counts a failed read, whose text it keeps as `last_error`. */
 void downloads_report(struct block_cache *cache, const char *object_key, err_t e);
 /* Gives a block that error. A request after STORE_FETCH_RETRY_MS downloads it again. */

@@ -10,6 +10,8 @@
 enum {
     SEALED_BYTES = TIER_BLOCK_BYTES + SEAL_OVERHEAD_BYTES,
     URGENT_DOWNLOADS = 2, /* Read-ahead leaves these to readers that wait. */
+    /* Their pauses take 1.5 s, so a pop, which waits 2.5 s, still gets the server's reason. */
+    DOWNLOAD_ATTEMPTS = 5,
 };
 
 void downloads_report(struct block_cache *cache, const char *object_key, err_t e)
@@ -89,6 +91,10 @@ static void on_received(struct object_call *call, err_t e)
 {
     struct download *d = LIST_OWNER(call, struct download, call);
     struct store *s = d->cache->store;
+    if (object_retry_again(&d->retry, e)) {
+        err_drop(e, "the download is repeated");
+        return;
+    }
     if (e) {
         end_download(d, e);
         return;
@@ -149,7 +155,15 @@ static void start_download(struct block_cache *cache, struct block *block)
     d->call.done = on_received;
     cache->running++;
     s->counts.tier_reads++;
-    object_store_start(tier_objects(s), &d->call);
+    d->retry.attempts = DOWNLOAD_ATTEMPTS;
+    d->retry.within_ms = STORE_FETCH_TIMEOUT_MS;
+    object_retry_start(&d->retry, s->tasks, tier_objects(s), &d->call);
+}
+
+void downloads_stop(struct block_cache *cache)
+{
+    for (size_t i = 0; i < DOWNLOADS_MAX; i++)
+        object_retry_cancel(&cache->downloads[i].retry);
 }
 
 void downloads_start(struct block_cache *cache)

@@ -247,6 +247,7 @@ void tier_reader_stop(struct tier_reader *reader)
     if (!reader) return;
     struct list *lists[] = {&reader->queued, &reader->loading, &reader->ready, &reader->failed};
     timer_stop(reader->store->tasks, &reader->idle_timer);
+    downloads_stop(&reader->cache);
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (struct tier_fetch *fetch; (fetch = first_fetch(lists[i]));)
             end_fetch(fetch, "cannot read the tier: the store is closing");

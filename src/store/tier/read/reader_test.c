@@ -164,6 +164,31 @@ TEST(tier_read, an_unreachable_bucket_never_looks_like_expiry)
     free_store(f);
 }
 
+static bool admits_every_third(void *calls, const struct object_call *call)
+{
+    return !call->size || ++*(int *)calls % 3 == 0;
+}
+
+TEST(tier_read, a_failed_download_is_repeated_and_a_stop_ends_its_pause)
+{
+    int calls = 0;
+    struct tier_fixture_fetch fetch;
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    fill(f, 1, 20, 30000);
+    bucket_link.admits = admits_every_third;
+    bucket_link.ctx = &calls;
+    start_read(f, &fetch);
+    tier_fixture_await(f, &fetch.is_done);
+    EXPECT(calls >= 3 && !fetch.error[0] && !store_counts(f->store).tier_read_errors);
+    bucket_link.admits = NULL;
+    bucket_link.is_down = true;
+    start_read(f, &fetch);
+    tier_fixture_run(f, 500);
+    EXPECT(!fetch.is_done);
+    free_store(f);
+    EXPECT(fetch.is_done);
+}
+
 TEST(tier_read, a_stalled_bucket_delays_no_local_read_and_no_stop)
 {
     struct tier_fixture_fetch fetches[40];

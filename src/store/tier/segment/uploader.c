@@ -1,8 +1,8 @@
 #include "store/tier/segment/uploader.h"
 
-#include "base/backoff.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
+#include "object_store/retry.h"
 #include "store/state.h"
 #include "store/tier/segment/builder.h"
 
@@ -11,8 +11,6 @@
 
 enum {
     SLOTS = 3,
-    RETRY_FIRST_MS = 100,
-    RETRY_MAX_MS = 5000,
     LINGER_MS = 2000, /* Fresh memory costs more than the encryption of its bytes. */
     /* The rest is for manifests, without which nothing expires, and for the log's reserve. */
     DIRECTORY_FULL_PERCENT = STORE_RESERVE_PERCENT - 2,
@@ -79,7 +77,7 @@ static void pause_after(struct uploader *u, err_t e)
     err_free(u->error);
     u->error = e;
     if (u->pause.armed) return;
-    u->pause_ms = backoff_next_ms(u->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+    u->pause_ms = object_retry_next_pause_ms(u->pause_ms);
     timer_start(u->store->tasks, &u->pause, u->pause_ms);
 }
 
