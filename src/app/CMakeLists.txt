@@ -2,6 +2,7 @@ add_executable(skylark main.c version.c options.c server.c host.c hosted_broker.
   mqadmin.c shutdown.c launch/arguments.c launch/data_paths.c launch/findings.c launch/java_environment.c launch/launch.c launch/preflight.c
   launch/mqtt_memory.c launch/security.c launch/settings.c)
 target_sources(skylark PRIVATE allocator.c private_files.c host_banner.c hosted_console.c shard.c shard_definitions.c shard_names.c start_file.c start_settings.c launch/shards.c launch/unknown_keys.c)
+target_sources(skylark PRIVATE config_probe.c)
 target_link_libraries(skylark PRIVATE broker failover namesrv proxy server store_tools backup admin console loadgen ${CMAKE_DL_LIBS})
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)

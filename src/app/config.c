@@ -1,5 +1,6 @@
 #include "app/app.h"
 
+#include "app/config_probe.h"
 #include "app/launch/launch.h"
 #include "base/config/config_rules.h"
 #include "base/printable.h"
@@ -11,20 +12,21 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { OPTION_FOR = 256, OPTION_ALL, OPTION_MARKDOWN, OPTION_DATA };
+enum { OPTION_FOR = 256, OPTION_ALL, OPTION_MARKDOWN, OPTION_DATA, OPTION_PROBE };
 
 static const struct option options[] = {
     {"for", required_argument, NULL, OPTION_FOR},
     {"all", no_argument, NULL, OPTION_ALL},
     {"markdown", no_argument, NULL, OPTION_MARKDOWN},
     {"data", required_argument, NULL, OPTION_DATA},
+    {"probe", no_argument, NULL, OPTION_PROBE},
     {"help", no_argument, NULL, 'h'},
     {NULL, 0, NULL, 0},
 };
 
 struct wanted {
     enum config_owner owner;
-    bool all, markdown, help;
+    bool all, markdown, probe, help;
     bool java_name;             /* --for mqbroker, mqnamesrv or mqproxy */
     const char *data_directory; /* NULL: not given */
     const char *argument;       /* a key, or a file; NULL: none */
@@ -58,6 +60,7 @@ static err_t read_options(int argc, char **argv, bool argument, struct wanted *o
         else if (o == OPTION_DATA) out->data_directory = optarg;
         else if (o == OPTION_ALL) out->all = true;
         else if (o == OPTION_MARKDOWN) out->markdown = true;
+        else if (o == OPTION_PROBE) out->probe = true;
         else if (o == 'h') out->help = true;
         else e = err_new(ERR_USAGE, "see --help");
     }
@@ -293,6 +296,7 @@ static int run_check(const struct wanted *w)
     arguments_add(&a, ARGUMENT_FILE, NULL, w->argument);
     if (w->data_directory) arguments_add(&a, ARGUMENT_KEY, "dataFolder", w->data_directory);
     launch_prepare(&a, &l);
+    config_probe_object_store(&l, w->probe);
     print_verdict(&l, w->argument);
     int status = findings_count(&l.findings, FINDING_ERROR) ? EXIT_FAILED : EXIT_FINE;
     launch_done(&l);
@@ -322,13 +326,15 @@ static const struct {
      "Examples:\n  skylark config explain flushDiskType\n\n"
      "Exit status: 0 success, 1 unknown key.\n", true, run_explain},
     {"check", "Check a configuration file.",
-     "usage: skylark config check FILE [--for ROLE] [--data DIR]\n\n"
+     "usage: skylark config check FILE [--for ROLE] [--data DIR] [--probe]\n\n"
      "Check a file and its store as the server would at startup. Lists unknown keys, invalid\n"
-     "or unsupported values, keys without effect, and non-default values. Writes nothing.\n"
-     "Run it as the server's user and in its working directory.\n\n"
+     "or unsupported values, keys without effect, and non-default values. Writes nothing\n"
+     "without --probe. Run it as the server's user and in its working directory.\n\n"
      "  --for ROLE   The command that will read the file: server (default), broker, namesrv,\n"
      "               proxy, mqbroker, mqnamesrv or mqproxy.\n"
-     "  --data DIR   The server's --data option, if it has one.\n\n"
+     "  --data DIR   The server's --data option, if it has one.\n"
+     "  --probe      Put, get, list and delete a temporary object in the bucket or directory\n"
+     "               of the tier and the backup, and show how the server is used.\n\n"
      "Examples:\n  skylark config check broker.conf --for broker\n  skylark config check rmq-proxy.json --for proxy\n\n"
      "Exit status: 0 valid, 1 errors found, 2 usage error.\n", true, run_check},
 };

@@ -17,4 +17,7 @@ err_t object_s3_open(const struct object_store_options *options, struct fs *fs, 
                      struct object_store **out) MUST_CHECK;
 err_t object_s3_check(const struct object_store_options *options, struct fs *fs) MUST_CHECK;
 
+/* Appends what the probe has found. A conditional PUT must have succeeded. */
+void object_s3_describe(struct object_store *store, struct buf *out);
+
 #endif

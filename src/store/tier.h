@@ -80,7 +80,7 @@ struct tier_walk {
     struct tasks *tasks;
     const char *cluster, *broker_name;
     struct tier_position position;
-    bool verifies;      /* Downloads each object, and checks its blocks on a worker. */
+    bool verifies; /* Downloads each object, and checks its blocks on a worker. */
     /* Of each download. Set its limits, and cancel it when `objects` is closed. */
     struct object_retry retry;
     struct slice known; /* The `manifest` of an earlier walk, whose objects are left out. */

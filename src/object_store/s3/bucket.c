@@ -16,27 +16,36 @@ static bool is_word(struct slice text)
 }
 
 /* No error quotes the endpoint, which could hold a password. */
-static err_t set_address(struct s3_bucket *bucket, const struct object_store_options *options)
+static err_t set_address(struct s3_address *address, const struct object_store_options *options,
+                         bool is_host_style)
 {
     struct url url = url_split(slice_text(options->endpoint), "/?#");
     if (!is_word(slice_text(options->bucket)))
         return err_new(ERR_CONFIG,
                        "objectStoreBucket must be the name of a bucket, without a path");
-    buf_put_text(&bucket->origin, url.scheme == URL_HTTP ? "http://" : "https://");
-    if (options->is_host_style)
-        buf_printf(&bucket->origin, "%s.", options->bucket);
+    buf_put_text(&address->origin, url.scheme == URL_HTTP ? "http://" : "https://");
+    if (is_host_style)
+        buf_printf(&address->origin, "%s.", options->bucket);
     else
-        buf_printf(&bucket->path, "/%s", options->bucket);
-    buf_put_slice(&bucket->origin, url.authority);
-    err_t e = url_parse_target(buf_slice(&bucket->origin), &bucket->target);
+        buf_printf(&address->path, "/%s", options->bucket);
+    buf_put_slice(&address->origin, url.authority);
+    err_t e = url_parse_target(buf_slice(&address->origin), &address->target);
     bool is_valid = !e && (!url.rest.n || slice_eq(url.rest, SLICE("/")));
     err_free(e);
     if (!is_valid)
         return err_new(ERR_CONFIG,
                        "objectStoreEndpoint must be http://HOST[:PORT] or "
                        "https://HOST[:PORT], without a user or a path%s",
-                       options->is_host_style ? "; objectStoreHostStyle needs a host name" : "");
+                       is_host_style ? "; objectStoreHostStyle needs a host name" : "");
     return NULL;
+}
+
+static err_t set_addresses(struct s3_bucket *bucket, const struct object_store_options *options)
+{
+    err_t e = set_address(&bucket->host_address, options, true);
+    bucket->has_host_address = !e;
+    err_drop(e, "an IP address has no host style");
+    return set_address(&bucket->address, options, options->is_host_style);
 }
 
 /* Finds "eu-west-1" in names such as "s3.dualstack.eu-west-1.amazonaws.com". */
@@ -57,7 +66,7 @@ static err_t set_region(struct s3_bucket *bucket, const char *given)
 {
     struct buf region = BUF_EMPTY;
     buf_put_slice(&region, slice_text(given));
-    if (!region.n) buf_put_slice(&region, region_in_host(slice_text(bucket->target.host)));
+    if (!region.n) buf_put_slice(&region, region_in_host(slice_text(bucket->address.target.host)));
     if (!region.n) s3_region_load(bucket->fs, &region);
     if (!region.n) buf_put_text(&region, "us-east-1");
     bool is_valid = is_word(buf_slice(&region)) && region.n < S3_REGION_BYTES;
@@ -71,10 +80,10 @@ err_t s3_bucket_init(struct s3_bucket *bucket, const struct object_store_options
                      struct fs *fs)
 {
     *bucket = (struct s3_bucket){.fs = fs, .stall_ms = options->stall_ms};
-    err_t e = set_address(bucket, options);
+    err_t e = set_addresses(bucket, options);
     if (!e) e = set_region(bucket, options->region);
     if (e) return e;
-    bool has_tls = slice_starts(buf_slice(&bucket->origin), SLICE("https:"));
+    bool has_tls = slice_starts(buf_slice(&bucket->address.origin), SLICE("https:"));
     struct slice ca_file = slice_text(options->ca_file);
     if (ca_file.n && !has_tls)
         return err_new(ERR_CONFIG, "objectStoreCaFile needs an objectStoreEndpoint with https");
@@ -91,8 +100,9 @@ err_t s3_bucket_init(struct s3_bucket *bucket, const struct object_store_options
 void s3_bucket_done(struct s3_bucket *bucket)
 {
     explicit_bzero(&bucket->credentials, sizeof bucket->credentials);
-    buf_done(&bucket->origin);
-    buf_done(&bucket->path);
+    buf_done(&bucket->address.origin);
+    buf_done(&bucket->address.path);
+    buf_done(&bucket->host_address.origin);
     free(bucket->ca_file);
 }
 

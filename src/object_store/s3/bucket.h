@@ -6,17 +6,22 @@
 #include "object_store/object_store.h"
 #include "object_store/s3/credentials.h"
 
-struct s3_bucket {
-    struct fs *fs;
+struct s3_address {
     struct url_target target;
     struct buf origin; /* Scheme, host and port. */
     struct buf path;   /* "/bucket", or empty in host style. */
+};
+
+struct s3_bucket {
+    struct fs *fs;
+    struct s3_address address;      /* As configured. */
+    struct s3_address host_address; /* In host style, if `has_host_address`. */
+    bool has_host_address;
     char region[S3_REGION_BYTES];
     char *ca_file;
     int64_t stall_ms;
     struct s3_credentials credentials;
     int64_t reload_due_ms;
-    bool verifies_crc; /* The server has confirmed a CRC, so uploads need no MD5. */
 };
 
 /* Reads small local files. It needs s3_bucket_done(), also after an error. Errors: CONFIG. */

@@ -37,53 +37,74 @@ static void add_digest(struct buf *headers, const char *name, struct slice diges
     buf_put_u8(headers, 0);
 }
 
-/* MD5 costs far more than a CRC, but some servers verify nothing else (invariant OJ5). */
-static void add_headers(const struct s3_bucket *bucket, const struct object_call *call,
+/* Adds them in the order of their names. */
+static void add_headers(const struct s3_exchange *exchange, struct s3_signing *signing,
                         struct buf *headers)
 {
+    const struct object_call *call = exchange->reply.call;
     bool is_put = call->method == OBJECT_PUT;
     uint8_t digest[MD5_BYTES];
-    if (is_put && !bucket->verifies_crc) {
+    if (is_put && exchange->dialect.uses_md5) {
         md5(call->body, digest);
         add_digest(headers, "content-md5", slice_of(digest, sizeof digest));
     }
     if (is_put) s3_add_header(headers, "content-type", SLICE("application/octet-stream"));
-    s3_add_header(headers, "host", url_split(buf_slice(&bucket->origin), "/").authority);
-    if (is_put) {
-        if (call->if_absent) s3_add_header(headers, "if-none-match", SLICE("*"));
+    s3_add_header(headers, "host", url_split(buf_slice(&exchange->address->origin), "/").authority);
+    if (is_put && call->if_absent) {
+        const char *condition = s3_condition_header(exchange->dialect.condition);
+        signing->is_google = exchange->dialect.condition == S3_GCS_GENERATION;
+        if (exchange->dialect.condition == S3_IF_NONE_MATCH)
+            buf_put(headers, condition, strlen(condition) + 1);
+        else
+            signing->last_header = condition;
+    }
+    if (is_put && !exchange->dialect.uses_md5) {
         put_be32(digest, crc_of(call->body));
         add_digest(headers, "x-amz-checksum-crc32", slice_of(digest, sizeof(uint32_t)));
     } else if (call->method == OBJECT_GET && (call->offset || call->size)) {
         buf_printf(headers, "range:bytes=%" PRId64 "-", call->offset);
         if (call->size) buf_put_i64_text(headers, call->offset + call->size - 1);
         buf_put_u8(headers, 0);
+        /* Without it, OSS sends the whole object for a range that passes its end. */
+        signing->last_header = "x-oss-range-behavior:standard";
     }
 }
 
-static void build_request(const struct s3_exchange *exchange, const char *method, struct buf *url,
+/* The reply keeps a copy, because the credentials may be renewed before it arrives. */
+static void keep_secrets(const struct s3_credentials *credentials, struct slice signed_headers,
+                         struct buf *out)
+{
+    struct slice signature = slice_skip(signed_headers, signed_headers.n - S3_SIGNATURE_DIGITS - 1);
+    buf_printf(out, "%s%c%s%c%s%c%.*s", credentials->access_key, 0, credentials->secret_key, 0,
+               credentials->token, 0, SLICE_ARG(signature));
+}
+
+static void build_request(struct s3_exchange *exchange, const char *method, struct buf *url,
                           struct buf *headers)
 {
     const struct s3_bucket *bucket = exchange->bucket;
     const struct object_call *call = exchange->reply.call;
+    const struct s3_address *address = exchange->address;
     struct buf query = BUF_EMPTY;
-    buf_put_slice(url, buf_slice(&bucket->origin));
-    buf_put_slice(url, buf_slice(&bucket->path));
-    if (call->method != OBJECT_LIST || !bucket->path.n) buf_put_u8(url, '/');
+    buf_put_slice(url, buf_slice(&address->origin));
+    buf_put_slice(url, buf_slice(&address->path));
+    if (call->method != OBJECT_LIST || !address->path.n) buf_put_u8(url, '/');
     if (call->method == OBJECT_LIST)
         put_list_query(exchange, &query);
     else
         s3_escape(slice_text(call->key), true, url);
-    add_headers(bucket, call, headers);
     struct s3_signing signing = {
         .credentials = &bucket->credentials,
         .region = bucket->region,
         .method = method,
-        .path = slice_skip(buf_slice(url), bucket->origin.n),
+        .path = slice_skip(buf_slice(url), address->origin.n),
         .query = buf_slice(&query),
         .payload_hash = "UNSIGNED-PAYLOAD",
         .time_s = time(NULL),
     };
+    add_headers(exchange, &signing, headers);
     s3_sign(&signing, headers);
+    keep_secrets(signing.credentials, buf_slice(headers), &exchange->reply.secrets);
     s3_add_header(headers, "expect", SLICE("")); /* Saves the round trip of 100 Continue. */
     if (query.n) buf_printf(url, "?%.*s", SLICE_ARG(query));
     buf_put_u8(url, 0);
@@ -162,10 +183,9 @@ err_t s3_exchange_result(struct s3_exchange *exchange, CURLcode code)
     /* A server that refuses an upload may close the connection before all of it is sent. */
     if (code != CURLE_OK && reply->status < FIRST_REFUSAL && !reply->is_too_large)
         return easy_failure(&exchange->job.easy, code, exchange->job.target, "objectStoreCaFile");
+    err_t e = s3_reply_finish(reply);
     /* libcurl repeats a request if a kept connection breaks, and the first may have been stored. */
-    if (reply->status == S3_PRECONDITION_FAILED && exchange->sends > 1)
+    if (!e && reply->call->existed && exchange->sends > 1)
         return err_new(ERR_NETWORK, "the connection broke, so the outcome is unknown");
-    if (reply->call->method == OBJECT_PUT && reply->status < FIRST_REFUSAL)
-        exchange->bucket->verifies_crc = reply->confirms_crc;
-    return s3_reply_finish(reply);
+    return e;
 }

@@ -4,11 +4,14 @@
 
 #include "http_target/engine.h"
 #include "object_store/s3/bucket.h"
+#include "object_store/s3/probe.h"
 #include "object_store/s3/reply.h"
 
 struct s3_exchange {
     struct engine_job job;
     struct s3_bucket *bucket;
+    const struct s3_address *address;
+    struct s3_dialect dialect;
     struct s3_reply reply; /* Its `call` says what to request. */
     struct buf token;      /* Continues a listing. */
     int sends;

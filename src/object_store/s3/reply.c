@@ -2,30 +2,14 @@
 
 #include "base/text.h"
 #include "object_store/names.h"
+#include "object_store/s3/refusal.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { OK = 200, NO_CONTENT = 204, PARTIAL = 206, NOT_FOUND = 404, BAD_RANGE = 416 };
+enum { BAD_REQUEST = 400, FORBIDDEN = 403, CONFLICT = 409, NOT_IMPLEMENTED = 501 };
 enum { HEADERS_BYTES_MAX = 64 << 10, TEXT_BYTES_MAX = 4 << 20, WORD_BYTES_MAX = 48 };
-
-static const struct {
-    const char *code, *advice;
-} advice[] = {
-    {"AccessDenied", "the credentials need s3:ListBucket, GetObject, PutObject and DeleteObject"},
-    {"AuthorizationHeaderMalformed", "check objectStoreRegion"},
-    {"ConditionalRequestConflict", "another upload of this object is in progress"},
-    {"ExpiredToken", "renew the session token in the AWS credentials file"},
-    {"InvalidAccessKeyId", "check the access key"},
-    {"InvalidObjectState", "a lifecycle rule has archived the object; restore it"},
-    {"NoSuchBucket", "create the bucket, or check objectStoreBucket and objectStoreHostStyle"},
-    {"NotImplemented", "the server must support If-None-Match and x-amz-checksum-crc32"},
-    {"PermanentRedirect", "set objectStoreEndpoint to the endpoint of the bucket's region"},
-    {"RequestTimeTooSkewed", "set the clock of this machine"},
-    {"SignatureDoesNotMatch", "check the secret key"},
-    {"SlowDown", "the server is throttling requests"},
-};
 
 static bool carries_object(const struct s3_reply *reply)
 {
@@ -51,6 +35,16 @@ static void read_range(struct s3_reply *reply, struct slice text)
         reply->first = reply->last = reply->total = -1;
 }
 
+static bool skip_request_id_name(struct slice *line)
+{
+    static const char *const names[] = {"x-amz-request-id:", "x-oss-request-id:",
+                                        "x-cos-request-id:", "x-guploader-uploadid:", "cf-ray:"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (text_skip_nocase(line, names[i])) return true;
+    }
+    return false;
+}
+
 bool s3_reply_add_header(struct s3_reply *reply, struct slice line)
 {
     int64_t length = 0;
@@ -59,6 +53,8 @@ bool s3_reply_add_header(struct s3_reply *reply, struct slice line)
         read_range(reply, slice_trim(line));
     else if (text_skip_nocase(&line, "x-amz-checksum-crc32:"))
         reply->confirms_crc = reply->call->method == OBJECT_PUT && reply->status == OK;
+    else if (!reply->request_id.n && skip_request_id_name(&line))
+        buf_put_slice(&reply->request_id, slice_trim(line));
     else if (carries_object(reply) && text_skip_nocase(&line, "content-length:") &&
              next_number(&line, '\n', &length) && (size_t)length <= wanted_bytes(reply->call))
         buf_reserve(&reply->call->result, (size_t)length);
@@ -97,18 +93,30 @@ static struct slice element(struct slice text, const char *name)
     return next_element(&text, name);
 }
 
-/* Only the code is quoted, because the rest can repeat the access key and the token. */
-static err_t refusal(int status, struct slice code)
+static err_t read_refusal(struct s3_reply *reply, struct slice code)
 {
-    for (size_t i = 0; i < sizeof advice / sizeof *advice; i++) {
-        if (code.n && text_eq_nocase(code, advice[i].code))
-            return err_new(ERR_NETWORK, "HTTP %d %s: %s", status, advice[i].code, advice[i].advice);
-    }
-    size_t n = 0;
-    while (n < code.n && n < WORD_BYTES_MAX && isalnum(code.p[n]))
-        n++;
-    if (!n) return err_new(ERR_NETWORK, "HTTP %d without an S3 error code", status);
-    return err_new(ERR_NETWORK, "HTTP %d %.*s", status, (int)n, (const char *)code.p);
+    struct slice text = buf_slice(&reply->text), id = element(text, "RequestId");
+    struct slice details = element(text, "Details"); /* GCS has the reason there. */
+    struct s3_refusal refusal = {
+        .status = reply->status,
+        .code = code,
+        .message = details.n ? details : element(text, "Message"),
+        .request_id = id.n ? id : buf_slice(&reply->request_id),
+        .secrets = buf_slice(&reply->secrets),
+    };
+    reply->is_rejected = (reply->status >= BAD_REQUEST && reply->status <= FORBIDDEN &&
+                          !slice_eq(code, SLICE("RequestTimeout"))) ||
+                         reply->status == NOT_IMPLEMENTED;
+    reply->wants_host_style = slice_eq(code, SLICE("SecondLevelDomainForbidden")) ||
+                              slice_eq(code, SLICE("PathStyleDomainForbidden"));
+    return s3_refusal_error(&refusal);
+}
+
+/* OSS and COS use status 409, which elsewhere means that another upload is still running. */
+static bool says_object_exists(int status, struct slice code)
+{
+    return status == S3_PRECONDITION_FAILED ||
+           (status == CONFLICT && text_contains(code, "AlreadyExists"));
 }
 
 /* Some servers answer a range with status 200, so Content-Range decides. */
@@ -169,7 +177,7 @@ err_t s3_reply_finish(struct s3_reply *reply)
     if (reply->is_too_large) return err_new(ERR_NETWORK, "the server sent more than was requested");
     switch (call->method) {
     case OBJECT_PUT:
-        call->existed = call->if_absent && reply->status == S3_PRECONDITION_FAILED;
+        call->existed = call->if_absent && says_object_exists(reply->status, code);
         if ((is_ok && !slice_trim(buf_slice(&reply->text)).n) || call->existed) return NULL;
         break;
     case OBJECT_GET:
@@ -184,11 +192,13 @@ err_t s3_reply_finish(struct s3_reply *reply)
         if (is_ok) return read_listing(reply);
         break;
     }
-    return refusal(reply->status, code);
+    return read_refusal(reply, code);
 }
 
 void s3_reply_done(struct s3_reply *reply)
 {
+    buf_wipe(&reply->secrets);
+    buf_done(&reply->request_id);
     buf_done(&reply->text);
     buf_done(&reply->next_token);
 }

@@ -11,6 +11,10 @@ struct s3_reply {
     struct object_call *call;
     int status;
     bool has_range, confirms_crc, is_too_large;
+    bool is_rejected;           /* The server would refuse the same request again. */
+    bool wants_host_style;      /* It refuses a bucket in the path. */
+    struct buf secrets;         /* Of the request, separated by zero bytes. No error shows them. */
+    struct buf request_id;      /* From a header. */
     int64_t first, last, total; /* Of Content-Range; all -1 if it cannot be read. */
     size_t header_bytes;
     struct buf text;       /* A body that is no object. */

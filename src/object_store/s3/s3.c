@@ -14,12 +14,19 @@ struct s3 {
     struct s3_bucket bucket; /* Only the engine's thread changes it. */
     struct engine *engine;   /* NULL until the first call. */
     size_t references;       /* The owner and the requests. */
-    bool is_closed, honours_condition;
+    bool is_closed;
+
+    const struct s3_address *address;
+    struct s3_probe probe;
+    struct object_call probe_call;
+    bool is_probing;
+    struct list waiting; /* Uploads that wait for the probe. */
 };
 
 struct request {
     struct s3 *s3;
-    struct object_call *call, probe;
+    struct list_node node;
+    struct object_call *call;
     struct s3_exchange exchange;
     int exchanges;
     struct mail mail;
@@ -47,12 +54,20 @@ static void on_finished(struct engine_job *job, CURLcode code, err_t error)
     post_outcome(request, error ? error : s3_exchange_result(&request->exchange, code));
 }
 
+/* Names below "localhost" are this machine (RFC 6761), which not every resolver knows. */
+static err_t resolve_host(struct slice host, uint16_t port, struct resolved *out)
+{
+    const uint8_t *dot = memrchr(host.p, '.', host.n);
+    struct slice last = dot ? slice_skip(host, (size_t)(dot - host.p) + 1) : host;
+    return network_resolve_all(slice_eq(last, SLICE("localhost")) ? last : host, port, out);
+}
+
 static err_t need_engine(struct s3 *s3)
 {
     if (s3->is_closed) return err_new(ERR_CLOSED, NULL);
     struct engine_options options = {.curl = s3->curl,
                                      .thread_name = "sky-s3",
-                                     .resolve = network_resolve_all,
+                                     .resolve = resolve_host,
                                      .open = s3_exchange_open,
                                      .finished = on_finished};
     return s3->engine ? NULL : engine_new(&options, &s3->engine);
@@ -60,15 +75,26 @@ static err_t need_engine(struct s3 *s3)
 
 /* The probe lies below the key's first two levels, to which a policy may confine the broker. It
  * stays, so that brokers which probe at the same time cannot mislead each other. */
-static struct object_call *prepare_probe(struct request *request)
+static void name_probe(const char *key, char out[static OBJECT_KEY_BYTES])
 {
-    const char *key = request->call->key, *end = key;
+    const char *end = key;
     for (int level = 0; level < 2 && strchr(end, '/'); level++)
         end = strchr(end, '/') + 1;
-    request->probe =
-        (struct object_call){.method = OBJECT_PUT, .body = SLICE("probe\n"), .if_absent = true};
-    snprintf(request->probe.key, OBJECT_KEY_BYTES, "%.*s.if-none-match", (int)(end - key), key);
-    return &request->probe;
+    snprintf(out, OBJECT_KEY_BYTES, "%.*s.if-none-match", (int)(end - key), key);
+}
+
+static void wait_for_probe(struct request *request)
+{
+    struct s3 *s3 = request->s3;
+    struct object_call *call = &s3->probe_call;
+    list_add(&s3->waiting, &request->node);
+    if (s3->is_probing) return;
+    s3->is_probing = true;
+    call->method = OBJECT_PUT;
+    call->body = SLICE("probe\n");
+    call->if_absent = s3->probe.stage == S3_PROBE_CONDITION;
+    if (!call->if_absent) name_probe(request->call->key, call->key);
+    object_store_start(&s3->store, call);
 }
 
 static void clear_exchange(struct s3_exchange *exchange)
@@ -81,16 +107,26 @@ static void send_next(struct request *request)
 {
     struct s3 *s3 = request->s3;
     struct object_call *call = request->call;
-    err_t e = object_call_check(call);
+    bool is_probe = call == &s3->probe_call;
+    err_t e = is_probe ? NULL : object_call_check(call);
     if (!e) e = need_engine(s3);
     if (e) {
         post_outcome(request, e);
         return;
     }
-    if (call->method == OBJECT_PUT && call->if_absent && !s3->honours_condition)
-        call = prepare_probe(request);
+    if (call->method == OBJECT_PUT && !is_probe && !s3_probe_allows(&s3->probe, call->if_absent)) {
+        wait_for_probe(request);
+        return;
+    }
     struct s3_exchange next = {
-        .job.target = &s3->bucket.target, .bucket = &s3->bucket, .reply.call = call};
+        .job.target = &s3->address->target,
+        .bucket = &s3->bucket,
+        .address = s3->address,
+        .dialect = s3->probe.dialect,
+        .reply.call = call,
+    };
+    /* The CRC's header is one of x-amz, which cannot go with this condition. */
+    next.dialect.uses_md5 |= call->if_absent && next.dialect.condition == S3_GCS_GENERATION;
     buf_put_slice(&next.token, buf_slice(&request->exchange.reply.next_token));
     clear_exchange(&request->exchange);
     request->exchange = next;
@@ -98,32 +134,74 @@ static void send_next(struct request *request)
     engine_submit(s3->engine, &request->exchange.job, s3->bucket.stall_ms);
 }
 
-/* Invariant OJ4: the first probe may create its object, but the second must be refused. */
-static err_t judge_probe(struct request *request)
+/* Takes `e`, and returns an error if the probe cannot go on now (invariant OJ4). */
+static err_t judge_probe(struct s3 *s3, const struct s3_reply *reply, err_t e)
 {
-    request->s3->honours_condition |= request->probe.existed;
-    if (request->probe.existed || request->exchanges == 1) return NULL;
+    if (e && !reply->is_rejected) return e;
+    enum s3_probe_outcome outcome = s3->probe_call.existed ? S3_EXISTED : S3_STORED;
+    if (s3_probe_advance(&s3->probe, e ? S3_REJECTED : outcome)) {
+        err_drop(e, "the probe tries another header");
+        return NULL;
+    }
+    if (e) return e;
     return err_new(ERR_NOT_SUPPORTED,
-                   "the server ignores If-None-Match, so two brokers could "
-                   "overwrite each other's objects; use a server with conditional writes");
+                   "the server refuses or ignores If-None-Match and the conditions of GCS, OSS and "
+                   "COS, so two brokers could overwrite each other's objects; use a server with "
+                   "conditional writes, or on OSS and COS a bucket that never had versioning");
+}
+
+/* Takes `e`. An upload that needs more of the probe starts its next step. */
+static void resume_waiting(struct s3 *s3, err_t e)
+{
+    struct list waiting;
+    list_move(&s3->waiting, &waiting);
+    s3->is_probing = false;
+    LIST_EACH(&waiting, node) {
+        struct request *request = LIST_OWNER(node, struct request, node);
+        list_remove(node);
+        if (e)
+            post_outcome(request, err_new(err_code(e), "%s", err_text(e)));
+        else
+            send_next(request);
+    }
+    s3_probe_expire(&s3->probe);
+    err_free(e);
+}
+
+/* Returns whether the request must be sent again, in host style. */
+static bool adopt_host_style(struct s3 *s3, struct s3_exchange *exchange)
+{
+    if (!exchange->reply.wants_host_style || !exchange->address->path.n ||
+        !s3->bucket.has_host_address)
+        return false;
+    exchange->reply.wants_host_style = false;
+    s3->address = &s3->bucket.host_address;
+    return true;
 }
 
 static void on_outcome(struct mail *mail)
 {
     struct request *request = LIST_OWNER(mail, struct request, mail);
+    struct s3 *s3 = request->s3;
+    struct object_call *call = request->call;
     const struct s3_reply *reply = &request->exchange.reply;
-    bool was_probe = reply->call == &request->probe;
     err_t e = request->error;
-    if (!e && was_probe) e = judge_probe(request);
     if (!e && request->exchanges > EMPTY_PAGES_MAX)
         e = err_new(ERR_NETWORK, "the listing has %d pages without a valid key", EMPTY_PAGES_MAX);
-    if (!e && (was_probe || reply->next_token.n)) {
+    if (adopt_host_style(s3, &request->exchange) || (!e && reply->next_token.n)) {
+        err_free(e);
         send_next(request);
         return;
     }
+    /* Invariant OJ5: a server that does not confirm a CRC may not have verified it. */
+    if (!e && call->method == OBJECT_PUT && !call->existed && !request->exchange.dialect.uses_md5)
+        s3->probe.dialect.uses_md5 |= !reply->confirms_crc;
+    if (call == &s3->probe_call)
+        resume_waiting(s3, judge_probe(s3, reply, e));
+    else
+        object_call_finish(&s3->store, call, e);
     clear_exchange(&request->exchange);
-    object_call_finish(&request->s3->store, request->call, e);
-    unref(request->s3);
+    unref(s3);
     free(request);
 }
 
@@ -150,6 +228,8 @@ err_t object_s3_open(const struct object_store_options *options, struct fs *fs, 
     static const struct object_store_ops ops = {start, close_s3};
     struct s3 *s3 = must_alloc(sizeof *s3);
     *s3 = (struct s3){.store.ops = &ops, .tasks = tasks, .references = 1};
+    s3->address = &s3->bucket.address;
+    list_init(&s3->waiting);
     err_t e = s3_bucket_init(&s3->bucket, options, fs);
     if (!e) e = libcurl_load("objectStoreEndpoint", &s3->curl);
     if (e)
@@ -157,6 +237,14 @@ err_t object_s3_open(const struct object_store_options *options, struct fs *fs, 
     else
         *out = &s3->store;
     return e;
+}
+
+void object_s3_describe(struct object_store *store, struct buf *out)
+{
+    const struct s3 *s3 = LIST_OWNER(store, struct s3, store);
+    buf_printf(out, "%s style, checksum %s, condition %s", s3->address->path.n ? "path" : "host",
+               s3->probe.dialect.uses_md5 ? "MD5" : "CRC-32",
+               s3_condition_header(s3->probe.dialect.condition));
 }
 
 err_t object_s3_check(const struct object_store_options *options, struct fs *fs)

@@ -37,7 +37,8 @@ TEST(s3, finds_the_region_in_the_endpoint)
         struct s3_bucket bucket;
         EXPECT_OK(s3_bucket_init(&bucket, &options, fs_real()));
         EXPECT_TEXT(slice_text(bucket.region), "eu-west-1");
-        EXPECT(slice_starts(buf_slice(&bucket.origin), SLICE("https://mq-2.")) && !bucket.path.n);
+        EXPECT(slice_starts(buf_slice(&bucket.address.origin), SLICE("https://mq-2.")) &&
+               !bucket.address.path.n);
         s3_bucket_done(&bucket);
     }
 }

@@ -12,6 +12,11 @@
 
 enum { HASH_BYTES = SHA256_DIGEST_LENGTH };
 
+static const struct scheme {
+    const char *name, *scope, *hash_header, *date_header;
+} amazon = {"AWS4", "s3/aws4_request", "x-amz-content-sha256", "x-amz-date"},
+  google = {"GOOG4", "storage/goog4_request", "x-goog-content-sha256", "x-goog-date"};
+
 void s3_escape(struct slice text, bool keeps_slashes, struct buf *out)
 {
     for (size_t i = 0; i < text.n; i++) {
@@ -73,26 +78,29 @@ static void chain(struct buf *key, struct slice text)
 void s3_sign(const struct s3_signing *signing, struct buf *headers)
 {
     const struct s3_credentials *credentials = signing->credentials;
+    const struct scheme *scheme = signing->is_google ? &google : &amazon;
     char date[sizeof "20060102T150405Z"], scope[2 * S3_REGION_BYTES];
     struct tm fields;
     strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){signing->time_s}, &fields));
-    snprintf(scope, sizeof scope, "%.8s/%s/s3/aws4_request", date, signing->region);
-    s3_add_header(headers, "x-amz-content-sha256", slice_text(signing->payload_hash));
-    s3_add_header(headers, "x-amz-date", slice_text(date));
-    if (*credentials->token)
+    snprintf(scope, sizeof scope, "%.8s/%s/%s", date, signing->region, scheme->scope);
+    s3_add_header(headers, scheme->hash_header, slice_text(signing->payload_hash));
+    s3_add_header(headers, scheme->date_header, slice_text(date));
+    if (*credentials->token && !signing->is_google)
         s3_add_header(headers, "x-amz-security-token", slice_text(credentials->token));
+    if (signing->last_header)
+        buf_put(headers, signing->last_header, strlen(signing->last_header) + 1);
 
     struct buf key = BUF_EMPTY, text = BUF_EMPTY;
-    buf_printf(&key, "AWS4%s", credentials->secret_key);
+    buf_printf(&key, "%s%s", scheme->name, credentials->secret_key);
     for (struct slice rest = slice_text(scope), part; slice_split(&rest, '/', &part);)
         chain(&key, part);
-    buf_printf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", date, scope);
+    buf_printf(&text, "%s-HMAC-SHA256\n%s\n%s\n", scheme->name, date, scope);
     put_request_hash(signing, buf_slice(headers), &text);
     chain(&key, buf_slice(&text));
 
     buf_clear(&text);
-    buf_printf(&text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=", credentials->access_key,
-               scope);
+    buf_printf(&text, "%s-HMAC-SHA256 Credential=%s/%s, SignedHeaders=", scheme->name,
+               credentials->access_key, scope);
     put_header_names(buf_slice(headers), &text);
     buf_put_text(&text, ", Signature=");
     put_hash(key.p, &text);
