@@ -10,8 +10,8 @@
 enum {
     SEALED_BYTES = TIER_BLOCK_BYTES + SEAL_OVERHEAD_BYTES,
     URGENT_DOWNLOADS = 2, /* Read-ahead leaves these to readers that wait. */
-    /* Their pauses take 1.5 s, so a pop, which waits 2.5 s, still gets the server's reason. */
-    DOWNLOAD_ATTEMPTS = 5,
+    /* Their pauses take 300 ms. After 500 ms, a short pop would not serve its other queues. */
+    DOWNLOAD_ATTEMPTS = 3,
 };
 
 void downloads_report(struct block_cache *cache, const char *object_key, err_t e)

@@ -183,7 +183,7 @@ TEST(tier_read, a_failed_download_is_repeated_and_a_stop_ends_its_pause)
     bucket_link.admits = NULL;
     bucket_link.is_down = true;
     start_read(f, &fetch);
-    tier_fixture_run(f, 500);
+    tier_fixture_run(f, 200);
     EXPECT(!fetch.is_done);
     free_store(f);
     EXPECT(fetch.is_done);
