@@ -3,7 +3,7 @@
 #include "app/shard_names.h"
 #include "app/store_convert.h"
 #include "app/store_restore.h"
-#include "store_tools/store_tools.h"
+#include "store_tools/markers.h"
 
 #include <getopt.h>
 #include <limits.h>
@@ -15,7 +15,7 @@
 /* `skylark store …`: exit status 0 whole, 1 damage found (or, of rebuild, not done), 2 usage or nothing that can be read. */
 
 enum { OPTION_COMMITLOG = 256, OPTION_SET, OPTION_JSON, OPTION_MOST, OPTION_FROM, OPTION_TO, OPTION_TOPIC, OPTION_QUEUE, OPTION_KEY, OPTION_BODY, OPTION_LIMIT, OPTION_SHARD,
-       OPTION_DRY_RUN, OPTION_POP_GROUP };
+       OPTION_DRY_RUN, OPTION_POP_GROUP, OPTION_UNDO };
 
 struct store_command;
 
@@ -27,7 +27,7 @@ struct store_call {
     int64_t most;
     int64_t shard;               /* -1: not given */
     bool help;
-    bool has_config_file, is_dry_run;
+    bool has_config_file, is_dry_run, undoes;
     struct buf pop_groups;
 };
 
@@ -38,6 +38,7 @@ struct store_command {
     const char *arguments;
     const struct option *options;
     err_t (*run)(struct store_call *c, int *status);
+    enum store_marker marker;    /* for run_mark() */
 };
 
 /* --- options --- */
@@ -49,6 +50,7 @@ struct store_command {
 
 static const struct option plain_options[] = {COMMON_OPTIONS, {NULL, 0, NULL, 0}};
 static const struct option check_options[] = {COMMON_OPTIONS, {"most", required_argument, NULL, OPTION_MOST}, {NULL, 0, NULL, 0}};
+static const struct option undo_options[] = {COMMON_OPTIONS, {"undo", no_argument, NULL, OPTION_UNDO}, {NULL, 0, NULL, 0}};
 static const struct option convert_options[] = {
     COMMON_OPTIONS, {"dry-run", no_argument, NULL, OPTION_DRY_RUN}, {"pop-group", required_argument, NULL, OPTION_POP_GROUP}, {NULL, 0, NULL, 0},
 };
@@ -147,6 +149,36 @@ static const char stats_help[] =
     "  skylark store stats ./data\n"
     "  skylark store stats ./data --json | jq '.queues[] | select(.messages > 1000)'\n";
 
+#define UNDO_HELP "      --undo            Take it back for later starts. The broker may be running.\n"
+#define MARKER_HELP(name, options)                                                            \
+    "Stop the broker, and run this as its user. It takes effect at the next start.\n\n"       \
+    options COMMON_HELP "\n"                                                                  \
+    "Exit status: 0 success, 1 refused or failed, 2 usage error or no readable store.\n\n"    \
+    "Examples:\n"                                                                             \
+    "  skylark store " name " /var/lib/skylark/store\n"
+
+static const char take_over_help[] =
+    "Let a restored, copied or moved store replace its original. It continues the backup and\n"
+    "the tier, and locks the original out of both. Until it starts, mark-copy takes that back.\n"
+    MARKER_HELP("take-over", "");
+
+static const char rejoin_help[] =
+    "Let a restored or copied store join the original's group as a follower or slave.\n"
+    "A store that has run as a copy is refused.\n" MARKER_HELP("rejoin", "");
+
+static const char mark_copy_help[] =
+    "Mark a disk snapshot or a clone as a copy, which a broker cannot detect. A copy writes\n"
+    "nothing to the object store, and refuses the original's name servers and etcd.\n"
+    MARKER_HELP("mark-copy", "");
+
+static const char abandon_tier_help[] =
+    "Let the broker give up tiered messages that it cannot find. Their objects are not deleted.\n"
+    "Use --undo once it has logged tier.abandoned.\n" MARKER_HELP("abandon-tier", UNDO_HELP);
+
+static const char pause_retention_help[] =
+    "Keep all log files and tiered messages, whatever their age. The disk fills meanwhile.\n"
+    MARKER_HELP("pause-retention", UNDO_HELP);
+
 static err_t take_number(const char *what, const char *text, int64_t *out)
 {
     if (slice_to_i64(slice_text(text), out) && *out >= 0) return NULL;
@@ -183,6 +215,7 @@ static err_t take(struct store_call *c, int option, const char *value)
     case OPTION_SHARD: return take_shard(c, value);
     case OPTION_DRY_RUN: c->is_dry_run = true; return NULL;
     case OPTION_POP_GROUP: buf_printf(&c->pop_groups, "%s,", value); return NULL;
+    case OPTION_UNDO: c->undoes = true; return NULL;
     case 'h': c->help = true; return NULL;
     }
     return err_new(ERR_USAGE, "see 'skylark store %s --help'", c->command->name);   /* getopt has said which option it does not know */
@@ -274,12 +307,24 @@ static err_t run_stats(struct store_call *c, int *status)
     return tools_stats(&c->tools);
 }
 
+static err_t run_mark(struct store_call *c, int *status)
+{
+    (void)status;
+    err_t e = store_check_owner(c->tools.folder);
+    return e ? e : tools_mark(&c->tools, c->command->marker, c->undoes);
+}
+
 static const struct store_command commands[] = {
     {"check", "Check a store for corruption.", check_help, "DIR [options]", check_options, run_check},
     {"convert", "Convert a Java broker's store from RocksDB.", convert_help, "DIR -c FILE [options]", convert_options, run_convert},
     {"dump", "Print records, consume queue entries, index keys or the checkpoint.", dump_help, "DIR [log|queue|index|checkpoint] [options]", dump_options, run_dump},
     {"rebuild", "Rebuild the consume queues and the index from the commit log.", rebuild_help, "DIR [options]", plain_options, run_rebuild},
     {"stats", "Count files, messages and bytes.", stats_help, "DIR [options]", plain_options, run_stats},
+    {"take-over", "Make a copy the owner of the backup and the tier.", take_over_help, "DIR [options]", plain_options, run_mark, MARKER_TAKE_OVER},
+    {"rejoin", "Let a copy join the original's group as a replica.", rejoin_help, "DIR [options]", plain_options, run_mark, MARKER_REJOIN},
+    {"mark-copy", "Mark a disk snapshot as a copy.", mark_copy_help, "DIR [options]", plain_options, run_mark, MARKER_COPY},
+    {"abandon-tier", "Give up tiered messages that cannot be found.", abandon_tier_help, "DIR [options]", undo_options, run_mark, MARKER_ABANDON_TIER},
+    {"pause-retention", "Let no message expire.", pause_retention_help, "DIR [options]", undo_options, run_mark, MARKER_PAUSE_RETENTION},
 };
 enum { COMMANDS = sizeof commands / sizeof *commands };
 
@@ -287,15 +332,15 @@ static void usage(FILE *to)
 {
     fputs("usage: skylark store COMMAND DIR [options]\n\n"
           "Inspect or repair the store directory of a Skylark or Java broker.\n\n", to);
-    for (int i = 0; i < COMMANDS; i++) fprintf(to, "  %-9s %s\n", commands[i].name, commands[i].summary);
-    fputs("  restore   Build a store from its backup.\n\n"
+    for (int i = 0; i < COMMANDS; i++) fprintf(to, "  %-16s %s\n", commands[i].name, commands[i].summary);
+    fputs("  restore          Build a store from its backup.\n\n"
           "Run 'skylark store COMMAND --help' for details. To begin: skylark store check ./data\n", to);
 }
 
 /* What cannot be read, or was asked for wrongly, is 2; 1 is for what was looked at. */
 static int failed(const struct store_call *c, err_t e)
 {
-    bool rebuilds = c->command->run == run_rebuild || c->command->run == run_convert;
+    bool rebuilds = c->command->run == run_rebuild || c->command->run == run_convert || c->command->run == run_mark;
     int status = rebuilds && err_code(e) != ERR_USAGE && err_code(e) != ERR_NOT_FOUND ? EXIT_FAILED : EXIT_USAGE;
     fprintf(stderr, "skylark store %s: %s\n", c->command->name, err_text(e));
     err_free(e);

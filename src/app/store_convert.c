@@ -48,17 +48,22 @@ static err_t check_owner(const char *directory, const char *below)
                        "%s belongs to user %u: run the command as that user, not as root", path,
                        (unsigned)info.st_uid);
     fprintf(stderr,
-            "skylark store convert: %s belongs to another user; give the broker's user the "
-            "converted store with chown -R\n",
+            "skylark store: %s belongs to another user; give the broker's user the changed store "
+            "with chown -R\n",
             path);
     return NULL;
+}
+
+err_t store_check_owner(const char *directory)
+{
+    err_t e = check_owner(directory, "");
+    return e ? e : check_owner(directory, "/store");
 }
 
 err_t store_convert(const struct tools_options *tools, struct convert_options options)
 {
     struct user_report report = {tools->json ? stderr : tools->out, options.is_dry_run};
-    err_t e = check_owner(tools->folder, "");
-    if (!e) e = check_owner(tools->folder, "/store");
+    err_t e = store_check_owner(tools->folder);
     if (e) return e;
     options.memory_limit_bytes = machine_memory_bytes() / 2;
     options.read_rocksdb = rocksdb_read;

@@ -6,5 +6,7 @@
 
 /* Completes the options from the command line, and runs tools_convert(). */
 err_t store_convert(const struct tools_options *tools, struct convert_options options) MUST_CHECK;
+/* Keeps root from changing another user's store or data directory. Errors: REFUSED. */
+err_t store_check_owner(const char *directory) MUST_CHECK;
 
 #endif

@@ -60,7 +60,11 @@ static struct backup_identity make_identity(struct restore *r)
     backup_id_parse(backup_files_get(&r->files, BACKUP_STATE_OWNER), &identity.restored);
     identity.is_copy = !r->options.takes_over;
     identity.lineage = identity.is_copy ? backup_new_id(&r->random) : r->lineage->id;
-    identity.replaces = identity.is_copy ? 0 : newest->owner;
+    identity.replaces = newest->owner;
+    if (identity.is_copy) { /* As for copied files, so that it can take over later. */
+        identity.fork = identity.lineage;
+        identity.source = r->lineage->id;
+    }
     return identity;
 }
 

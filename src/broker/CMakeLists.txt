@@ -24,6 +24,7 @@ room(broker
     breaks/starts.c
     breaks/table.c
     broker.c
+    cluster_addresses.c
     cluster_client.c
     advertised.c
     dispatch.c

@@ -7,6 +7,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "codec/remoting/requests.h"
+#include "store/copies.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -189,7 +190,13 @@ static void take_master(struct master_check *check, struct slice master)
         is_own_address(check->broker, master) || slice_eq(master, slice_text(check->registered));
     check->is_holder_listed = master.n && !is_own;
     if (master.n) set_holder(check, is_own ? SLICE("") : master);
-    if (check->holder_peer)
+    if (check->holder_peer && store_is_copy(check->broker->store))
+        check->done(check->ctx,
+                    err_new(ERR_REFUSED,
+                            "this store is a copy, and the name server has listed its original at "
+                            "%s; give it its own name server, or run 'skylark store take-over'",
+                            check->holder));
+    else if (check->holder_peer)
         report_to_holder(check);
     else
         finish(check, HOLDER_GONE);

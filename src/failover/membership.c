@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "codec/bytes/crc.h"
 #include "os/saved_table.h"
-#include "store/copies.h"
+#include "broker/cluster_addresses.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -43,6 +43,8 @@ err_t membership_load(struct failover *node)
     const struct identity *identity = &node->identity;
     err_t e = identity_load(node->options.fs, node->cfg->store.root, &node->identity);
     if (!e) e = restored_store_load(node);
+    if (!e && store_is_copy(node->store))
+        e = cluster_addresses_check(node->cfg, node->store, (struct store_cluster){0});
     if (e) return e;
     if (!*identity->token && !*identity->group_id)
         return create_identity(node, !store_log_max(node->store));
@@ -123,10 +125,26 @@ static bool save_group_id(struct failover *node)
 }
 
 /* A record that is founded again, as in another etcd, has the same group id but a new secret. */
+static uint64_t record_id(const struct failover *node)
+{
+    return node->view.has_record ? UINT64_C(1) + crc_of(slice_text(node->view.record.secret)) : 0;
+}
+
+static bool refuses_cluster(struct failover *node, bool is_member)
+{
+    struct store_cluster cluster = {.record_id = record_id(node), .is_member = is_member};
+    err_t e = cluster_addresses_check(node->cfg, node->store, cluster);
+    bool refuses = e;
+    if (e) node_failed(node, e);
+    return refuses;
+}
+
 static bool join_with_store(struct failover *node)
 {
-    uint64_t record_id = UINT64_C(1) + crc_of(slice_text(node->view.record.secret));
-    err_t e = store_join_group(node->store, record_id);
+    bool is_first = node->id < 0;
+    if (is_first && refuses_cluster(node, true)) return false;
+    err_t e = store_join_group(node->store, record_id(node));
+    if (!e && is_first) e = cluster_addresses_enter(node->cfg, node->store);
     bool has_joined = !e;
     if (e) node_failed(node, e);
     return has_joined;
@@ -189,6 +207,7 @@ bool membership_step(struct failover *node)
     const struct group_member *self = node_self(node);
     if (!is_here(node, self)) {
         follower_disconnect(node);
+        if (!record_view_is_idle(node) || refuses_cluster(node, false)) return false;
         if (!may_swap(node) || node->stop.stage) return false;
         if (self && strcmp(self->address, node->address) != 0)
             move_or_split(node, self);

@@ -76,6 +76,7 @@ room(store
     replication/role.c
     replication/truncate.c
     tier/ancestors.c
+    tier/cluster_guard.c
     tier/copies.c
     tier/core.c
     tier/deletion_notes.c

@@ -1,14 +1,47 @@
-/* copies.h: keeps a copied store from changing the original's objects (T10 in tier/README.md).
+/* copies.h: keeps a copy away from the original's objects and cluster (T10 in tier/README.md).
  * Public, like store.h. Every function accepts a store without a tier. Thread: the store's loop. */
 #ifndef SKYLARK_STORE_COPIES_H
 #define SKYLARK_STORE_COPIES_H
 
 #include "store/store.h"
 
-/* Files in the store's root. The first records its own inode. With the second, the operator says
- * that a copy replaces the original. */
+/* Files in the store's root (docs/internals/protocol/tier-manifests.md). */
 #define TIER_IDENTITY_FILE "tier-identity"
+#define COPY_FILE "copy"
+#define CLUSTER_FILE "cluster-addresses"
+/* With these the operator instructs the next start. */
 #define TAKE_OVER_FILE "take-over"
+#define REJOIN_FILE "rejoin"
+#define RETENTION_PAUSE_FILE "retention-paused"
+
+/* What COPY_FILE says. */
+enum copy_state {
+    COPY_NONE,
+    COPY_UNUSED,
+    COPY_USED,     /* It has run, so its log may differ from the original's. */
+    COPY_FOLLOWER, /* It is a copy only because its leader is one. */
+};
+
+/* Blocks. Errors: IO. */
+err_t copy_state_load(struct fs *fs, const char *root, enum copy_state *out) MUST_CHECK;
+
+/* Returns whether the store must write nothing to the object store. */
+bool store_is_copy(const struct store *s);
+
+/* The cluster that a store is about to enter. */
+struct store_cluster {
+    struct slice addresses; /* One line for each name server and each member of etcd. */
+    uint64_t record_id;     /* As for store_join_group(); 0 if there is none. */
+    bool is_member;         /* That record lists this replica at its present address. */
+};
+
+/* Refuses the original's cluster for a copy. Blocks for a copy. Errors: CONFIG, IO. */
+err_t store_check_cluster(const struct store *s, const struct store_cluster *cluster) MUST_CHECK;
+/* Call it after that check and store_join_group(). An owner notes its cluster for later copies.
+ * Blocks. Errors: IO, DISK_FULL. */
+err_t store_enter_cluster(struct store *s, struct slice addresses) MUST_CHECK;
+/* Appends the text of an owner's CLUSTER_FILE. */
+void store_describe_cluster(const struct store *s, struct slice addresses, struct buf *out);
 
 /* Call it before a replica follows or leads. `record_id` names one founding of its failover group,
  * and is 0 without etcd. A copy that finds its former record is an ordinary replica. Blocks if

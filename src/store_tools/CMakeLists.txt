@@ -19,6 +19,7 @@ room(store_tools
     convert/transactions.c
     dump.c
     inline_tasks.c
+    markers.c
     rebuild.c
     report.c
     stats.c

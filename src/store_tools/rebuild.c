@@ -315,17 +315,6 @@ static err_t put_in_place(struct rebuild *r)
 
 /* --- all of it --- */
 
-static err_t take_lock(struct rebuild *r)
-{
-    char path[PATH_BYTES];
-    view_path(&r->v, "lock", path);
-    err_t e = fs_open(r->v.fs, path, FILE_CREATE, &r->lock);
-    if (!e) e = file_lock(r->lock);
-    if (err_code(e) != ERR_LOCKED) return e;
-    err_free(e);
-    return err_new(ERR_LOCKED, "a broker is using %s: stop it, then rebuild", r->v.root);
-}
-
 static err_t expect_log(const struct rebuild *r)
 {
     if (r->v.log_bytes >= RECORD_SMALLEST) return NULL;
@@ -337,7 +326,7 @@ static err_t expect_log(const struct rebuild *r)
 static err_t rebuild(struct rebuild *r)
 {
     err_t e = expect_log(r);
-    if (!e) e = take_lock(r);
+    if (!e) e = view_lock(&r->v, "rebuild", &r->lock);
     if (e) return e;
     char note[PATH_BYTES];
     view_path(&r->v, TRUNCATION_NOTE, note);

@@ -255,6 +255,17 @@ err_t view_open(struct view *v, const struct tools_options *o)
     return NULL;
 }
 
+err_t view_lock(const struct view *v, const char *action, struct file **out)
+{
+    char path[PATH_BYTES];
+    view_path(v, "lock", path);
+    err_t e = fs_open(v->fs, path, FILE_CREATE, out);
+    if (!e) e = file_lock(*out);
+    if (err_code(e) != ERR_LOCKED) return e;
+    err_free(e);
+    return err_new(ERR_LOCKED, "a broker is using %s: stop it, then %s", v->root, action);
+}
+
 void view_close(struct view *v)
 {
     for (size_t i = 0; i < v->queue_count; i++) {

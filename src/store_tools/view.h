@@ -45,6 +45,8 @@ struct view {
 /* Finds the store and what is in it. Errors: NOT_FOUND, IO. view_close() also after an error. */
 err_t view_open(struct view *v, const struct tools_options *o) MUST_CHECK;
 void view_close(struct view *v);
+/* Takes the broker's lock; `action` ends the error's advice. Close *out also after an error. Errors: LOCKED, IO. */
+err_t view_lock(const struct view *v, const char *action, struct file **out) MUST_CHECK;
 
 /* "commitlog/0000…", as messages name it. */
 void view_log_name(const struct view *v, const struct view_file *f, char out[static PATH_BYTES]);

@@ -21,7 +21,11 @@ static void judge_report(struct job *job, struct group_backup *group)
 {
     const struct backup_report *report = &group->report;
     group->state = BACKUP_FAILING;
-    if (!report->is_on) {
+    if (!report->is_on && report->is_copy) {
+        group->state = BACKUP_OFF;
+        group->problem = SLICE("this store is a copy, and writes nothing to the object store; "
+                               "'skylark store take-over' makes it the owner");
+    } else if (!report->is_on) {
         group->state = BACKUP_OFF;
         group->problem = SLICE("it has no backup; set backupKeyFile and an object store");
     } else if (report->problem.n && (report->lag_ms > LATE_MS || !report->restorable_ms)) {

@@ -8,6 +8,11 @@ static void check_group(struct job *job, const struct group_backup *group)
 {
     const struct backup_report *report = &group->report;
     struct slice finding = group->problem;
+    if (report->is_copy && !report->is_on) {
+        doctor_put(job, VERDICT_LOOK, "backup", group->name, finding,
+                   "if it replaces the original, stop it and run 'skylark store take-over DIR'");
+        return;
+    }
     enum verdict verdict = group->state == BACKUP_FAILING ? VERDICT_WRONG : VERDICT_LOOK;
     if (group->state == BACKUP_OK) {
         verdict = VERDICT_FINE;
@@ -36,7 +41,7 @@ static void check_backups(struct job *job)
         doctor_has_answer(job, job->replies.list.items[i], "backup");
     struct backup_survey survey = backup_survey_read(job);
     for (size_t i = 0; i < survey.groups.count; i++)
-        is_used |= survey.groups.items[i].report.is_on;
+        is_used |= survey.groups.items[i].report.is_on || survey.groups.items[i].report.is_copy;
     for (size_t i = 0; is_used && i < survey.groups.count; i++) {
         if (survey.groups.items[i].state != BACKUP_DOWN) check_group(job, &survey.groups.items[i]);
     }

@@ -159,6 +159,7 @@ static err_t start_backup(struct broker *b)
     struct broker_backup *backup = feature_backup(b);
     struct tier_options tier = broker_store_options(&b->options).tier;
     repeats_start(b);
+    if (store_is_copy(b->store)) return NULL;
     err_t e = seal_keys_load(b->options.fs, tier.key_file, &backup->keys);
     if (e || !backup->keys.count) return e;
     backup->source = (struct backup_source){b->options.fs, b->tasks,     tier.objects,

@@ -7,6 +7,7 @@
 #include "codec/body/body_backup.h"
 #include "object_store/metrics.h"
 #include "rpc/reply.h"
+#include "store/copies.h"
 
 #include <inttypes.h>
 
@@ -50,7 +51,7 @@ void handle_backup_status(struct broker *b, struct call *call)
     char lineage[BACKUP_ID_BYTES];
     struct slice problems[VERIFY_PROBLEMS_MAX];
     const struct broker_backup *backup = running_backup(b);
-    struct backup_report report = {.is_on = backup};
+    struct backup_report report = {.is_on = backup, .is_copy = store_is_copy(b->store)};
     if (backup) {
         struct backup_status status = backup_writer_status(backup->writer);
         if (backup->identity.lineage)

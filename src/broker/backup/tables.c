@@ -2,6 +2,7 @@
  * and would not belong to one offset of the log. */
 #include "broker/backup/backup.h"
 
+#include "broker/cluster_addresses.h"
 #include "broker/definitions/home.h"
 #include "broker/delay/wheel.h"
 #include "broker/group_settings.h"
@@ -83,6 +84,14 @@ static void collect_settings(struct broker *b, struct backup_files *out)
     buf_done(&text);
 }
 
+static void collect_cluster(struct broker *b, struct backup_files *out)
+{
+    struct buf text = BUF_EMPTY;
+    cluster_addresses_describe(b->cfg, b->store, &text);
+    backup_files_set(out, CLUSTER_FILE, buf_slice(&text));
+    buf_done(&text);
+}
+
 /* The wheel stays out. With this checkpoint a start builds it again from the timer topic. */
 static void collect_timers(struct broker *b, const struct backup_tables *tables,
                            struct backup_files *out)
@@ -130,6 +139,7 @@ void backup_tables_collect(struct broker *b, struct backup_tables *tables, struc
         if (saver) collect_table(tables, saver, out);
     }
     collect_settings(b, out);
+    collect_cluster(b, out);
     repeats_collect(b, out);
     collect_timers(b, tables, out);
     if (tables->has_collected) return;

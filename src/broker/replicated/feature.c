@@ -12,7 +12,7 @@
 #include "broker/replicated/timer_progress.h"
 #include "broker/replicated/table.h"
 #include "meta/names.h"
-#include "store/copies.h"
+#include "broker/cluster_addresses.h"
 #include "store/keep.h"
 #include "store/tier.h"
 #include "timer/timer.h"
@@ -91,6 +91,8 @@ err_t replicated_restore(struct broker *b)
 {
     const char *root = b->cfg->store.root;
     err_t e = b->cfg->broker.controller_mode ? store_join_group(b->store, 0) : NULL;
+    bool has_entered = b->options.role && !b->cfg->broker.controller_mode; /* As a follower. */
+    if (!e && !has_entered) e = cluster_addresses_enter(b->cfg, b->store);
     if (e) return e;
     if (b->cfg->broker.controller_mode && b->options.role && !b->options.master)
         store_tier_set_epoch(b->store, b->options.role->epoch);

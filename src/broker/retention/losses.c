@@ -11,6 +11,7 @@
 #include "broker/retention/state.h"
 #include "broker/stats/group_outcomes.h"
 #include "meta/names.h"
+#include "store/copies.h"
 #include "store/topic_retention.h"
 #include "store/try_read.h"
 
@@ -18,7 +19,6 @@
 #include <stdio.h>
 
 /* In the store's root. It gives the operator of an old store the time to lengthen its rules. */
-#define PAUSE_FILE "retention-paused"
 
 static void report(struct broker *b, const struct group_queue *queue, int64_t messages,
                    const char *cause)
@@ -246,12 +246,12 @@ static void begin_check(struct broker *b)
 static err_t read_pause_file(struct broker *b)
 {
     char path[TABLE_PATH_BYTES];
-    snprintf(path, sizeof path, "%s/" PAUSE_FILE, b->cfg->store.root);
+    snprintf(path, sizeof path, "%s/" RETENTION_PAUSE_FILE, b->cfg->store.root);
     err_t e = fs_info(b->options.fs, path, &(struct file_info){0});
     if (!e) {
         feature_retention(b)->is_retention_paused = true;
-        log_warn("retention.paused file=\"%s\" text=\"no message expires until you delete this "
-                 "file and restart the broker\"",
+        log_warn("retention.paused file=\"%s\" text=\"no message expires until you run "
+                 "'skylark store pause-retention --undo' and restart the broker\"",
                  path);
     }
     if (err_code(e) != ERR_NOT_FOUND) return e;
@@ -262,7 +262,7 @@ static err_t read_pause_file(struct broker *b)
 static void keep_messages(struct broker *b)
 {
     if (feature_retention(b)->is_retention_paused)
-        store_hold_everything(b->store, "the file " PAUSE_FILE);
+        store_hold_everything(b->store, "the file " RETENTION_PAUSE_FILE);
     retention_keep_unconsumed(b);
     never_read_schedule(b);
 }

@@ -1,6 +1,7 @@
 /* Starts and stops a replica under a controller, runs its step, and takes its own requests. */
 #include "failover/controller/controlled_state.h"
 
+#include "broker/cluster_addresses.h"
 #include "codec/remoting/request_facts.h"
 #include "codec/remoting/requests.h"
 #include "failover/front.h"
@@ -139,6 +140,7 @@ err_t controlled_new(const struct broker_options *broker, struct controlled **ou
     broker_apply_group_settings(&node->options);
     e = broker_identity_load(broker->fs, node->identity_path, &node->identity);
     if (!e) e = roles_open_store(node);
+    if (!e) e = cluster_addresses_check(node->cfg, node->store, (struct store_cluster){0});
     if (!e) e = epochs_load(broker->fs, node->epochs_path, &node->epochs);
     if (!e) e = open_front(node);
     if (!e) e = elected_master_check_port(node);

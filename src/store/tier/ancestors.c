@@ -38,6 +38,19 @@ void tier_take_rewrites(struct tier *t, uint64_t lineage, tier_step *next)
 
 /* --- The task --- */
 
+static err_t encode_draft(struct tier *t)
+{
+    return manifest_encode(t->draft.manifest, &t->draft.plain);
+}
+
+static void on_encoded(struct tier *t)
+{
+    if (t->job.e)
+        tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
+    else
+        tier_save_draft(t);
+}
+
 static void visit_next(struct tier *t);
 
 /* A manifest that cannot be read is left to the next time. */
@@ -59,13 +72,16 @@ static void visit_next(struct tier *t)
         tier_take_rewrites(t, ancestor->lineage, on_visited);
         return;
     }
-    if (memcmp(m->segments, t->manifest->segments, m->segment_count * sizeof *m->segments))
-        tier_write_next(t);
-    else
+    if (!memcmp(m->segments, t->manifest->segments, m->segment_count * sizeof *m->segments))
         tier_finish_task(t);
+    else if (t->draft.origin == ORIGIN_RESTORE) /* A copy changes only its own disk. */
+        tier_job_work(&t->job, encode_draft, on_encoded);
+    else
+        tier_write_next(t);
 }
 
 void tier_follow_owners(struct tier *t)
 {
+    if (t->copy) t->draft.origin = ORIGIN_RESTORE;
     tier_begin_draft(t, visit_next);
 }

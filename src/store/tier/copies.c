@@ -1,5 +1,5 @@
-/* copies.c: gives a copied store the manifest that a restore would (T10). The tier has no task
- * before that, so these functions may replace its manifest. */
+/* copies.c: decides whether a store is a copy, and gives it the manifest of one (T10). The tier has
+ * no task before that, so these functions may replace its manifest. */
 #include "store/tier/state.h"
 
 #include "base/log.h"
@@ -11,6 +11,44 @@ static err_t save_identity(struct tier *t)
     return tier_identity_save(t->store->fs, t->store->options.root, &t->identity);
 }
 
+bool tier_has_marker(const struct store *s, const char *name)
+{
+    char path[PATH_BYTES];
+    bool exists = false;
+    snprintf(path, sizeof path, "%s/%s", s->options.root, name);
+    err_drop(store_file_exists(s->fs, path, &exists), "the operator's consent is not assumed");
+    return exists;
+}
+
+static err_t remove_marker(const struct store *s, const char *name)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%s", s->options.root, name);
+    return tier_has_marker(s, name) ? fs_remove_for_good(s->fs, path) : NULL;
+}
+
+static void log_copy(const struct tier *t)
+{
+    log_warn("tier.store_copied root=\"%s\" text=\"this store is a copy, so it writes nothing to "
+             "the object store: it has no backup, and keeps all its log files. If it replaces the "
+             "original, stop the broker and run 'skylark store take-over' on that directory\"",
+             t->store->options.root);
+}
+
+err_t tier_set_copy_state(struct tier *t, enum copy_state state)
+{
+    if (state == t->copy) return NULL;
+    err_t e = copy_state_save(t->store->fs, t->store->options.root, state);
+    if (!e && !t->copy) log_copy(t);
+    if (!e) t->copy = state;
+    return e;
+}
+
+bool store_is_copy(const struct store *s)
+{
+    return s->tier && s->tier->copy;
+}
+
 static const struct ancestor *find_source(const struct tier *t, uint64_t lineage)
 {
     for (size_t i = 0; i < t->identity.source_count; i++)
@@ -18,13 +56,34 @@ static const struct ancestor *find_source(const struct tier *t, uint64_t lineage
     return NULL;
 }
 
-static void note_sources(struct tier *t)
+static void note_sources(struct tier_identity *identity, const struct manifest *m)
 {
-    const struct manifest *m = t->manifest;
-    struct ancestor *sources = t->identity.sources;
+    struct ancestor *sources = identity->sources;
     memcpy(sources, m->ancestors, m->ancestor_count * sizeof *sources);
     sources[m->ancestor_count] = (struct ancestor){m->header.position.lineage, MANIFEST_NUMBER_MAX};
-    t->identity.source_count = m->ancestor_count + 1;
+    identity->source_count = m->ancestor_count + 1;
+}
+
+err_t store_tier_restore(struct fs *fs, const char *root, struct slice manifest, uint64_t lineage,
+                         bool takes_over)
+{
+    struct manifest *m = manifest.n ? NULL : manifest_new();
+    err_t e = m ? NULL : manifest_decode(manifest, &m);
+    if (e) return e;
+    lineage = (lineage & (UINT64_MAX >> 4)) ?: 1;
+    struct tier_identity identity = {.fork = {(int64_t)lineage}};
+    note_sources(&identity, m);
+    e = copy_state_save(fs, root, takes_over ? COPY_NONE : COPY_UNUSED);
+    if (!e && !takes_over) e = tier_identity_save(fs, root, &identity);
+    if (!e) e = local_copy_fork(fs, root, m, lineage, takes_over);
+    manifest_unref(&m);
+    return e;
+}
+
+static bool is_in_fork(const struct tier *t)
+{
+    uint64_t lineage = (uint64_t)t->identity.fork.lineage;
+    return lineage && tier_local_position(t).lineage == lineage;
 }
 
 static err_t fork_manifest(struct tier *t)
@@ -49,9 +108,8 @@ static err_t fork_manifest(struct tier *t)
 /* The plan is saved first, so that a start after a crash completes it. */
 static err_t complete_fork(struct tier *t)
 {
-    bool has_forked = tier_local_position(t).lineage == (uint64_t)t->identity.fork.lineage;
     err_t e = save_identity(t);
-    if (!e && !has_forked) e = fork_manifest(t);
+    if (!e && !is_in_fork(t)) e = fork_manifest(t);
     if (e) return e;
     t->identity.is_forking = false;
     e = save_identity(t);
@@ -61,7 +119,10 @@ static err_t complete_fork(struct tier *t)
 
 static err_t begin_fork(struct tier *t, bool takes_over)
 {
-    if (t->is_copied) note_sources(t);
+    /* A copy owns nothing, so a copy of it has the same original. */
+    bool knows_original =
+        is_in_fork(t) && t->origin == ORIGIN_RESTORE && !t->identity.fork.takes_over;
+    if ((t->is_copied || t->copy) && !knows_original) note_sources(&t->identity, t->manifest);
     t->identity.fork = (struct store_fork){(int64_t)(random_u64(&t->random) >> 4 | 1), takes_over};
     t->identity.is_forking = true;
     return complete_fork(t);
@@ -80,23 +141,29 @@ static err_t become_copy(struct tier *t)
     if (lacks_history(t) && !t->may_abandon)
         return err_new(ERR_CONFIG,
                        "this store was copied or moved without a current " TIER_LOCAL_FILE
-                       "; create the file " TAKE_OVER_FILE " in storePathRootDir if it replaces "
-                       "the original, or " TIER_ABANDON_FILE " to go without the tiered messages");
-    log_warn("tier.store_copied root=\"%s\" text=\"this store was copied or moved, so it only "
-             "reads the original's objects, and begins a tier and a backup of its own. If it "
-             "replaces the original, create the file " TAKE_OVER_FILE " in that directory and "
-             "restart the broker\"",
-             t->store->options.root);
-    return begin_fork(t, false);
+                       "; run 'skylark store take-over' if it replaces the original, or "
+                       "'skylark store abandon-tier' to go without the tiered messages");
+    err_t e = t->may_rejoin ? NULL : tier_set_copy_state(t, t->copy ?: COPY_UNUSED);
+    return e ? e : begin_fork(t, false);
 }
 
 static err_t take_over(struct tier *t)
 {
-    bool is_copy = t->is_copied || t->identity.fork.lineage;
+    bool is_copy = t->is_copied || t->copy || t->identity.fork.lineage;
     log_info("tier.taking_over root=\"%s\" text=\"%s\"", t->store->options.root,
              is_copy ? "this store replaces the one that it was copied from"
                      : "this store was not copied, so nothing changes");
-    return is_copy && !lacks_history(t) ? begin_fork(t, true) : save_identity(t);
+    err_t e = is_copy && !lacks_history(t) ? begin_fork(t, true) : save_identity(t);
+    if (!e) e = tier_set_copy_state(t, COPY_NONE);
+    t->is_copied = false;
+    return e ? e : remove_marker(t->store, TAKE_OVER_FILE);
+}
+
+/* A master would take the original's clients. The file stays until store_join_group(). */
+static err_t rejoin(struct tier *t)
+{
+    t->may_rejoin = t->store->options.is_replica && t->copy != COPY_USED;
+    return t->may_rejoin ? tier_set_copy_state(t, COPY_NONE) : remove_marker(t->store, REJOIN_FILE);
 }
 
 static err_t load_identity(struct tier *t)
@@ -114,14 +181,11 @@ static err_t load_identity(struct tier *t)
 err_t tier_check_identity(struct tier *t)
 {
     struct store *s = t->store;
-    char path[PATH_BYTES];
-    bool takes_over = false;
-    snprintf(path, sizeof path, "%s/" TAKE_OVER_FILE, s->options.root);
-    err_t e = load_identity(t);
-    if (!e) e = store_file_exists(s->fs, path, &takes_over);
-    if (!e && takes_over) e = take_over(t);
-    if (!e && takes_over) e = fs_remove_for_good(s->fs, path);
-    if (takes_over) t->is_copied = false;
+    err_t e = copy_state_load(s->fs, s->options.root, &t->copy);
+    if (!e) e = load_identity(t);
+    if (!e && tier_has_marker(s, TAKE_OVER_FILE)) e = take_over(t);
+    if (!e && tier_has_marker(s, REJOIN_FILE)) e = rejoin(t);
+    if (!e && t->copy) log_copy(t);
     bool awaits_group = s->options.replication == STORE_FAILOVER && t->identity.record_id;
     return e || awaits_group ? e : store_join_group(s, 0);
 }
@@ -142,10 +206,33 @@ err_t store_join_group(struct store *s, uint64_t record_id)
         t->is_copied = false;
         tier_wake(t);
     }
+    err_t e = t->may_rejoin ? remove_marker(s, REJOIN_FILE) : NULL;
+    if (e) return e;
+    t->may_rejoin = false;
     if (record_id == t->identity.record_id) return NULL;
     t->identity.record_id = record_id;
     err_drop(save_identity(t), "until the next start, a copy joins as a restored replica does");
     return NULL;
+}
+
+bool tier_follow_copy(struct tier *t, struct tier_position position)
+{
+    enum copy_state state = t->copy;
+    bool is_from_copy = tier_position_eq(position, TIER_COPY_POSITION);
+    if (is_from_copy) {
+        /* After a take-over the log still has that position. */
+        bool is_owner =
+            t->origin == ORIGIN_RESTORE || (t->identity.fork.takes_over && is_in_fork(t));
+        if (!state && !is_owner) state = COPY_FOLLOWER;
+        t->has_followed_copy = t->was_told = true;
+    } else if (position.lineage) {
+        bool has_taken_over =
+            t->has_followed_copy && !manifest_find_ancestor(t->manifest, position.lineage);
+        if (state == COPY_FOLLOWER || has_taken_over) state = COPY_NONE;
+    }
+    err_drop(tier_set_copy_state(t, state), "the position is told again after a restart");
+    t->copy = state;
+    return is_from_copy || state;
 }
 
 /* It may have followed another copy since, but has not returned to the original. */
@@ -163,8 +250,7 @@ struct store_fork store_current_fork(const struct store *s)
 {
     const struct tier *t = s->tier;
     if (!t) return (struct store_fork){0};
-    bool is_current =
-        !tier_is_behind(t) && tier_local_position(t).lineage == (uint64_t)t->identity.fork.lineage;
+    bool is_current = !tier_is_behind(t) && is_in_fork(t);
     return is_current || is_still_copy(t) ? t->identity.fork : (struct store_fork){0};
 }
 

@@ -19,8 +19,7 @@ enum {
 
 #define NO_KEYS_TEXT                                                                               \
     "older messages are in a tier, but neither tieredStoreFilePath nor objectStoreEndpoint is "    \
-    "set; set the tier's keys, or give those messages up by creating the file " TIER_ABANDON_FILE  \
-    " in storePathRootDir"
+    "set; set the tier's keys, or give those messages up with 'skylark store abandon-tier'"
 
 int64_t tier_interval_ms(const struct tier *t)
 {
@@ -58,10 +57,18 @@ static bool must_poll(const struct tier *t, int64_t now_ms)
            tier_local_position(t).lineage && now_ms - t->listed_ms >= tier_interval_ms(t);
 }
 
+static tier_step *follow_owners_if_due(struct tier *t, int64_t now_ms)
+{
+    if (now_ms < t->owners_due_ms) return NULL;
+    t->owners_due_ms = now_ms + tier_grace_ms(t) / CHECKS_PER_GRACE;
+    return tier_borrows_segments(t) ? tier_follow_owners : NULL;
+}
+
 static tier_step *choose_task(struct tier *t)
 {
     int64_t now_ms = tasks_mono_ms(t->store->tasks);
     if (t->is_fenced || t->is_copied) return NULL;
+    if (t->copy) return t->origin == ORIGIN_RESTORE ? follow_owners_if_due(t, now_ms) : NULL;
     if (tier_is_behind(t)) return tier_reconcile;
     if (t->origin == ORIGIN_RESTORE && (tier_leads(t) || t->told.lineage))
         return tier_publish_restored;
@@ -78,9 +85,7 @@ static tier_step *choose_task(struct tier *t)
     if (t->rewrite.is_ready) return tier_commit_rewrite;
     int64_t check_ms = tier_grace_ms(t) / CHECKS_PER_GRACE;
     if (now_ms - t->verified_ms >= check_ms) return tier_reconcile;
-    if (now_ms < t->owners_due_ms) return NULL;
-    t->owners_due_ms = now_ms + check_ms;
-    return tier_borrows_segments(t) ? tier_follow_owners : NULL;
+    return follow_owners_if_due(t, now_ms);
 }
 
 static void release_task(struct tier *t)
@@ -169,6 +174,7 @@ void tier_take_manifest(struct tier *t, struct manifest *m, enum manifest_origin
     manifest_unref(&t->manifest);
     t->manifest = m;
     t->origin = origin;
+    t->has_no_history = false;
     t->version++;
     if (cutoff_any_can_be_undone(t->store)) t->expiry_due_ms = 0; /* It may have more to hide. */
     t->stored_bytes = 0;
@@ -202,19 +208,10 @@ static void create_tier(struct store *s, struct manifest *m, enum manifest_origi
     tier_take_manifest(t, m, origin);
 }
 
-static bool has_abandon_file(const struct store *s)
-{
-    char path[PATH_BYTES];
-    bool exists = false;
-    snprintf(path, sizeof path, "%s/" TIER_ABANDON_FILE, s->options.root);
-    err_drop(store_file_exists(s->fs, path, &exists), "nothing is given up");
-    return exists;
-}
-
 static err_t open_without_keys(struct store *s, const struct manifest *m)
 {
     if (!m->segment_count) return NULL;
-    if (!has_abandon_file(s)) return err_new(ERR_CONFIG, NO_KEYS_TEXT);
+    if (!tier_has_marker(s, TIER_ABANDON_FILE)) return err_new(ERR_CONFIG, NO_KEYS_TEXT);
     tier_log_abandoned(s, m->header.position);
     return local_copy_remove(s->fs, s->options.root);
 }
@@ -243,7 +240,7 @@ err_t tier_open(struct store *s, const struct store_options *options)
     }
     create_tier(s, m, origin);
     struct tier *t = s->tier;
-    t->may_abandon = has_abandon_file(s);
+    t->may_abandon = tier_has_marker(s, TIER_ABANDON_FILE);
     random_init(&t->random, choose_seed(s, &o->objects));
     object_group_prefix(o->cluster, o->broker_name, t->group);
     e = seal_keys_load(s->fs, o->key_file, &t->keys);
@@ -358,7 +355,7 @@ static void follow_without_keys(struct store *s, struct tier_position position)
         return;
     }
     if (!s->tier) {
-        if (has_abandon_file(s)) return;
+        if (tier_has_marker(s, TIER_ABANDON_FILE)) return;
         create_tier(s, manifest_new(), ORIGIN_FOLLOWER);
         s->tier->is_missing = true;
         s->tier->job.error = must_strdup(NO_KEYS_TEXT);
@@ -384,7 +381,8 @@ void store_tier_follow(struct store *s, struct tier_position position)
     if (s->closed || position.number < 0 || position.number > MANIFEST_NUMBER_MAX) return;
     if (!t || !t->objects) {
         follow_without_keys(s, position);
-    } else if (!t->has_claimed && !is_from_restored_log(t, position)) {
+    } else if (!t->has_claimed && !tier_follow_copy(t, position) &&
+               !is_from_restored_log(t, position)) {
         t->told = position;
         t->was_told = true;
         tier_wake(t);
@@ -402,7 +400,8 @@ bool tier_lacks_manifest(const struct store *s)
 {
     const struct tier *t = s->tier;
     if (!t || commit_log_first(&s->log) <= t->manifest->header.log_end) return false;
-    return tier_is_behind(t) || (!tier_local_position(t).lineage && !t->was_told);
+    return tier_is_behind(t) ||
+           (!tier_local_position(t).lineage && !t->was_told && !t->has_no_history);
 }
 
 /* The previous leader may have deleted log files by a manifest that it could not replicate. */
@@ -411,7 +410,9 @@ bool tier_is_blind(const struct store *s)
     const struct tier *t = s->tier;
     if (!t || commit_log_first(&s->log) <= t->manifest->header.log_end) return false;
     bool is_successor = s->options.replication == STORE_FAILOVER && !s->options.is_replica;
-    return tier_lacks_manifest(s) || (is_successor && !t->has_claimed);
+    bool is_current =
+        t->has_claimed || t->has_no_history || (t->copy && t->origin == ORIGIN_RESTORE);
+    return tier_lacks_manifest(s) || (is_successor && !is_current);
 }
 
 bool store_tier_position(const struct store *s, struct tier_position *out)
@@ -419,6 +420,8 @@ bool store_tier_position(const struct store *s, struct tier_position *out)
     const struct tier *t = s->tier;
     if (!t)
         *out = (struct tier_position){0};
+    else if (t->copy)
+        *out = TIER_COPY_POSITION;
     else if (tier_is_behind(t))
         *out = t->told;
     else if (tier_lacks_manifest(s))
@@ -432,7 +435,7 @@ static enum tier_state state_of(const struct tier *t)
 {
     if (t->is_fenced) return TIER_FENCED;
     if (t->is_missing) return TIER_MISSING;
-    if (t->store->options.is_replica) return TIER_FOLLOWING;
+    if (t->store->options.is_replica || t->copy) return TIER_FOLLOWING;
     return t->is_writer ? TIER_WRITING : TIER_STARTING;
 }
 

@@ -78,3 +78,33 @@ err_t tier_identity_save(struct fs *fs, const char *root, struct tier_identity *
     buf_done(&bytes);
     return e;
 }
+
+static const char *const copy_texts[] = {
+    [COPY_UNUSED] = "unused\n", [COPY_USED] = "used\n", [COPY_FOLLOWER] = "follower\n"};
+
+/* An unknown text counts as the state that allows the least. */
+err_t copy_state_load(struct fs *fs, const char *root, enum copy_state *out)
+{
+    char path[PATH_BYTES];
+    struct buf text = BUF_EMPTY;
+    snprintf(path, sizeof path, "%s/" COPY_FILE, root);
+    err_t e = fs_read_file(fs, path, FILE_BYTES_MAX, &text);
+    *out = e ? COPY_NONE : COPY_USED;
+    for (enum copy_state state = COPY_UNUSED; !e && state <= COPY_FOLLOWER; state++)
+        if (slice_eq(buf_slice(&text), slice_text(copy_texts[state]))) *out = state;
+    buf_done(&text);
+    if (err_code(e) != ERR_NOT_FOUND) return e;
+    err_free(e);
+    return NULL;
+}
+
+err_t copy_state_save(struct fs *fs, const char *root, enum copy_state state)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/" COPY_FILE, root);
+    if (state) return fs_put_file(fs, path, slice_text(copy_texts[state]));
+    err_t e = fs_remove_for_good(fs, path);
+    if (err_code(e) != ERR_NOT_FOUND) return e;
+    err_free(e);
+    return NULL;
+}

@@ -1,4 +1,4 @@
-/* identity.h: the file TIER_IDENTITY_FILE. Thread: any; the functions with `fs` block. */
+/* identity.h: TIER_IDENTITY_FILE and COPY_FILE. Thread: any; the functions with `fs` block. */
 #ifndef SKYLARK_STORE_TIER_IDENTITY_H
 #define SKYLARK_STORE_TIER_IDENTITY_H
 
@@ -24,5 +24,7 @@ err_t tier_identity_load(struct fs *fs, const char *root, struct tier_identity *
 /* Replaces the file atomically and durably, and sets identity->file. Errors: IO, DISK_FULL. */
 err_t tier_identity_save(struct fs *fs, const char *root,
                          struct tier_identity *identity) MUST_CHECK;
+/* Errors: IO, DISK_FULL. */
+err_t copy_state_save(struct fs *fs, const char *root, enum copy_state state) MUST_CHECK;
 
 #endif

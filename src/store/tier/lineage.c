@@ -168,7 +168,8 @@ static void adopt_head(struct tier *t)
 void tier_log_abandoned(const struct store *s, struct tier_position position)
 {
     log_warn("tier.abandoned root=\"%s\" lineage=%016" PRIx64 " text=\"its messages are given up, "
-             "and its objects stay where they are; now delete the file " TIER_ABANDON_FILE "\"",
+             "and its objects stay where they are; now run 'skylark store abandon-tier --undo', so "
+             "that this consent does not last\"",
              s->options.root, position.lineage);
 }
 
@@ -179,8 +180,7 @@ static void report_missing(struct tier *t)
     snprintf(text, sizeof text,
              "the object store has no manifest %s that fits the commit log, so log files are kept; "
              "all replicas need the same bucket or shared directory as before. To give the tiered "
-             "messages up, create " TIER_ABANDON_FILE " in the leader's storePathRootDir and "
-             "restart it",
+             "messages up, stop the leader and run 'skylark store abandon-tier' on its store",
              key);
     if (!t->is_missing)
         log_error("tier.missing root=\"%s\" text=\"%s\"", t->store->options.root, text);
@@ -305,6 +305,7 @@ static struct tier_position wanted_position(const struct tier *t)
 /* The store was told another position while it asked. A follower can still use the answer. */
 static bool is_outdated(const struct tier *t)
 {
+    if (t->copy) return true;
     if (tier_leads(t)) return !tier_position_eq(t->head.asked, wanted_position(t));
     return !tier_is_behind(t) || t->head.asked.lineage != t->told.lineage;
 }
@@ -406,6 +407,7 @@ static void end_discovery(struct tier *t)
         tier_advance(t);
         return;
     }
+    t->has_no_history = true;
     t->head.asked = t->head.position = (struct tier_position){0};
     if (!t->discovery.has_any) { /* Leaders that find no lineage must all begin the same one. */
         tier_close_lineage(t, 0, (struct closing){new_lineage(t)}, on_first_lineage_named);

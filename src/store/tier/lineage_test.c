@@ -248,13 +248,27 @@ static void open_with_take_over(struct store_fixture *f)
     store_fixture_open(f);
 }
 
-TEST(tier_lineage, copied_files_and_their_own_successor_spare_a_stopped_original)
+static void expect_no_write(const struct tier_group *g, int member)
+{
+    EXPECT_EQ(g->links[member].requests[OBJECT_PUT] + g->links[member].requests[OBJECT_DELETE], 0);
+}
+
+/* The copies of 0.3.0 have the same files, except for COPY_FILE. */
+static void open_as_old_copy(struct store_fixture *f)
+{
+    store_fixture_open(f);
+    store_fixture_close(f);
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/" COPY_FILE));
+    store_fixture_open(f);
+}
+
+TEST(tier_lineage, an_old_copy_and_its_own_successor_spare_a_stopped_original)
 {
     struct tier_group *g = open_with_history(STORE_ALONE);
     struct store_fixture *original = g->members[0], *copy = g->members[1];
     store_fixture_close(original);
     copy_files(original, copy);
-    store_fixture_open(copy);
+    open_as_old_copy(copy);
     group_expect(copy, "T", 0, 50, 1);
     store_delete_topic(copy->store, SLICE("T"));
     group_run(g, 5 * GROUP_GRACE_MS);
@@ -269,7 +283,8 @@ TEST(tier_lineage, copied_files_and_their_own_successor_spare_a_stopped_original
 
 TEST(tier_lineage, moved_files_inherit_the_objects_before_or_after_their_first_start)
 {
-    for (int is_late = 0; is_late <= 1; is_late++) {
+    enum { NONE, AS_COPY, AS_OLD_COPY };
+    for (int first_start = NONE; first_start <= AS_OLD_COPY; first_start++) {
         struct tier_group *g = open_with_history(STORE_ALONE);
         struct store_fixture *moved = g->members[1], *other = g->members[2];
         store_fixture_close(g->members[0]);
@@ -278,14 +293,20 @@ TEST(tier_lineage, moved_files_inherit_the_objects_before_or_after_their_first_s
         open_with_take_over(other);
         send_to_tier(g, other, 10);
         store_fixture_close(other);
-        if (is_late) {
+        if (first_start == AS_COPY) {
             store_fixture_open(moved);
+            group_send(moved, "T", 10, 1);
+            group_run(g, GROUP_GRACE_MS);
+            store_fixture_kill(moved);
+            expect_no_write(g, 1);
+        } else if (first_start == AS_OLD_COPY) {
+            open_as_old_copy(moved);
             send_to_tier(g, moved, 10);
             store_fixture_kill(moved);
         }
         open_with_take_over(moved);
         group_expect_no_leak(g, moved);
-        group_expect(moved, "T", 0, is_late ? 60 : 50, 1);
+        group_expect(moved, "T", 0, first_start ? 60 : 50, 1);
         group_free(g);
     }
 }
@@ -303,19 +324,21 @@ TEST(tier_lineage, copied_files_with_a_higher_epoch_succeed_only_in_the_same_rec
         group_promote(copy, 9);
         group_run(g, GROUP_GRACE_MS);
         group_expect(copy, "T", 0, 50, 1);
-        EXPECT_EQ(state_of(copy), TIER_WRITING);
+        EXPECT_EQ(state_of(copy), record_id == 7 ? TIER_WRITING : TIER_FOLLOWING);
         EXPECT_EQ(state_of(original), record_id == 7 ? TIER_FENCED : TIER_WRITING);
         group_free(g);
     }
 }
 
-TEST(tier_lineage, a_copied_replica_stays_a_copy_only_if_its_leader_is_one)
+TEST(tier_lineage, a_rejoining_replica_keeps_its_fork_only_if_its_leader_has_one)
 {
     for (int leader = 0; leader <= 1; leader++) {
         struct tier_group *g = open_with_history(STORE_FAILOVER);
         struct store_fixture *replica = g->members[2];
         for (int i = 1; i < GROUP_SIZE; i++) {
             copy_files(g->members[0], g->members[i]);
+            EXPECT_OK(
+                fs_put_file(sim_fs_disk(g->members[i]->disk), "/store/" REJOIN_FILE, SLICE("")));
             store_fixture_open(g->members[i]);
         }
         group_promote(g->members[1], 2);
@@ -365,12 +388,12 @@ static bool expect_only_lineage_1(void *ctx, const struct object_call *call)
     return true;
 }
 
-TEST(tier_lineage, a_restored_copy_only_reads_its_source)
+TEST(tier_lineage, an_old_restored_copy_only_reads_its_source)
 {
     struct tier_group *g = open_with_history(STORE_FAILOVER);
     struct store_fixture *copy = restore(g, 1, false);
     g->links[1].admits = expect_only_lineage_1;
-    store_fixture_open(copy);
+    open_as_old_copy(copy);
     store_tier_follow(copy->store, group_position(g->members[0]));
     group_run(g, 1000);
     group_promote(copy, 9);
@@ -381,6 +404,71 @@ TEST(tier_lineage, a_restored_copy_only_reads_its_source)
     EXPECT(g->links[1].requests[OBJECT_DELETE] > 0);
     EXPECT_EQ(state_of(g->members[0]), TIER_WRITING);
     group_free(g);
+}
+
+TEST(tier_lineage, a_copy_and_its_promoted_replica_write_nothing)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *copy = restore(g, 1, false), *replica = g->members[2];
+    store_fixture_open(copy);
+    group_promote(copy, 9);
+    group_send(copy, "T", 50, 1);
+    join(copy, replica);
+    group_run(g, GROUP_GRACE_MS);
+    group_expect(copy, "T", 0, 100, 1);
+    store_delete_topic(copy->store, SLICE("T"));
+    store_fixture_close(replica);
+    store_fixture_open(replica);
+    group_promote(replica, 10);
+    group_run(g, 5 * GROUP_GRACE_MS);
+    expect_no_write(g, 1);
+    expect_no_write(g, 2);
+    group_expect(g->members[0], "T", 0, 50, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_restored_copy_takes_over_after_it_has_run_and_moved)
+{
+    struct tier_group *g = open_with_history(STORE_ALONE);
+    struct store_fixture *copy = restore(g, 1, false), *moved = g->members[2];
+    store_fixture_close(g->members[0]);
+    store_fixture_open(copy);
+    group_send(copy, "T", 50, 1);
+    store_fixture_close(copy);
+    copy_files(copy, moved);
+    open_with_take_over(moved);
+    group_expect_no_leak(g, moved);
+    group_expect(moved, "T", 0, 100, 1);
+    group_free(g);
+}
+
+static bool refuse_writes(void *ctx, const struct object_call *call)
+{
+    (void)ctx;
+    return call->method != OBJECT_PUT;
+}
+
+TEST(tier_lineage, an_empty_bucket_that_refuses_writes_stops_no_local_traffic)
+{
+    for (int has_group = 0; has_group < 2; has_group++) {
+        struct tier_group *g = open_with_history(has_group ? STORE_FAILOVER : STORE_ALONE);
+        struct store_fixture *f = g->members[0];
+        store_fixture_close(f);
+        EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/" TIER_LOCAL_FILE));
+        struct fake_bucket *empty = g->links[0].bucket = fake_bucket_new(2);
+        g->links[0].admits = refuse_writes;
+        store_fixture_open(f);
+        store_tier_set_epoch(f->store, has_group);
+        group_run(g, 5000);
+        EXPECT(!tier_is_blind(f->store) && store_tier_status(f->store).error);
+        group_send(f, "New", 50, 1);
+        group_expect(f, "New", 0, 50, 1);
+        g->links[0].admits = NULL;
+        group_offload(g, f);
+        group_expect(f, "New", 0, 50, 1);
+        group_free(g);
+        fake_bucket_free(empty);
+    }
 }
 
 TEST(tier_lineage, each_take_over_inherits_the_objects_of_all_earlier_ones)
@@ -643,6 +731,7 @@ TEST(tier_lineage, a_restored_copy_follows_the_rewrites_of_its_source_and_of_a_s
         group_run(g, 5 * GROUP_GRACE_MS);
         expect_small_topic(copy);
         expect_small_topic(owner);
+        expect_no_write(g, 1);
         group_free(g);
     }
 }

@@ -98,6 +98,9 @@ struct tier {
     bool may_abandon; /* TIER_ABANDON_FILE existed at the start. */
     struct tier_identity identity;
     bool is_copied; /* It does not know yet whether it is still in the original's group. */
+    enum copy_state copy;
+    bool may_rejoin;        /* REJOIN_FILE existed at the start of this replica. */
+    bool has_followed_copy; /* In this run. */
 
     struct manifest *manifest; /* As on the local disk. Empty, of lineage 0, without a file. */
     enum manifest_origin origin;
@@ -114,6 +117,7 @@ struct tier {
     bool has_claimed; /* This run has written a manifest. */
     bool is_writer;   /* It knows of no later one. */
     bool is_fenced, is_missing;
+    bool has_no_history; /* A listing has shown no lineage that the log continues. */
     int64_t verified_ms; /* When the last request began that showed it to be the writer. */
     int64_t listed_ms, expiry_due_ms, owners_due_ms;
     bool needs_manifest; /* The sweep waits for a higher open_number. */
@@ -170,6 +174,15 @@ int64_t tier_grace_ms(const struct tier *t);
 
 /* Call it before the first task. Blocks. Errors: CONFIG, IO, DISK_FULL. */
 err_t tier_check_identity(struct tier *t) MUST_CHECK;
+/* Blocks if the state changes. Errors: IO, DISK_FULL. */
+err_t tier_set_copy_state(struct tier *t, enum copy_state state) MUST_CHECK;
+/* A copy tells its replicas this position, which names no manifest. */
+#define TIER_COPY_POSITION ((struct tier_position){1, 0})
+/* Makes a replica a copy while its leader is one, and blocks if that changes. Returns whether the
+ * position is to be ignored. */
+bool tier_follow_copy(struct tier *t, struct tier_position position);
+/* Returns whether the store's root has that file. Blocks. */
+bool tier_has_marker(const struct store *s, const char *name);
 
 /* --- head.c: fills t->head --- */
 

@@ -70,13 +70,3 @@ err_t local_copy_fork(struct fs *fs, const char *root, struct manifest *m, uint6
     buf_done(&encoded);
     return e;
 }
-
-err_t store_tier_restore(struct fs *fs, const char *root, struct slice manifest, uint64_t lineage,
-                         bool takes_over)
-{
-    struct manifest *m = manifest.n ? NULL : manifest_new();
-    err_t e = m ? NULL : manifest_decode(manifest, &m);
-    if (!e) e = local_copy_fork(fs, root, m, lineage ? lineage : 1, takes_over);
-    manifest_unref(&m);
-    return e;
-}
