@@ -355,6 +355,7 @@ static void hear(struct asking *q, err_t e, const struct rpc_reply *reply)
     if (e) return;
     q->heard->code = reply->frame->code;
     if (reply->frame->code) q->heard->body = arena_copy(&q->admin->arena, reply->frame->body);
+    else if (slice_starts(reply->frame->remark, SLICE("incomplete: "))) q->heard->gap = arena_copy(&q->admin->arena, reply->frame->remark);
     if (q->heard_kind) q->heard->header = keep_header(&q->admin->arena, q->heard_kind, reply->frame);
 }
 

@@ -234,6 +234,7 @@ void job_note_failure(struct job *j, const struct reply *r, struct slice text)
 bool job_good(struct job *j, const struct reply *r)
 {
     if (r->code) job_note_failure(j, r, r->text);
+    else if (r->heard.gap.n) job_note_failure(j, r, r->heard.gap);
     return !r->code;
 }
 

@@ -75,6 +75,11 @@ static void fail_nothing(struct job *j)
 {
     const struct search *s = j->state;
     struct slice topic = slice_trim(job_param(j, "topic"));
+    for (size_t i = 0; !s->several && i < j->replies.list.count; i++) {
+        if (j->replies.list.items[i]->heard.code != RESPONSE_SERVICE_NOT_AVAILABLE) continue;
+        job_end_with(j, &(struct replies){{&j->replies.list.items[i], 1}});   /* That broker may have the message. */
+        return;
+    }
     if (!s->several) {
         job_fail(j, message_not_found(topic, s->id));
         return;

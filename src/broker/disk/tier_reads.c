@@ -49,13 +49,13 @@ void tier_read_prefetch(struct broker *b)
     store_fetch_cancel(&fetch);
 }
 
-err_t tier_read_fail_search(struct store_found *found)
+err_t tier_read_check_search(const struct store_found *found)
 {
-    for (size_t i = 0; i < found->count; i++)
-        pin_release(&found->record[i]);
-    return err_new(ERR_NOT_AVAILABLE,
-                   "cannot search tiered storage; retry later, or ask for a recent time range: %s",
-                   found->error);
+    if (!found->incomplete) return NULL;
+    if (found->error)
+        return err_new(ERR_NOT_AVAILABLE, "incomplete: cannot search tiered storage to its end: %s",
+                       found->error);
+    return err_new(ERR_NOT_AVAILABLE, "incomplete: the key index is behind, or cannot be written");
 }
 
 err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *out)

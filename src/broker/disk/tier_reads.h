@@ -34,8 +34,9 @@ bool tier_read_gave(struct store *store, const struct read_result *result);
 /* Starts the download that the last read needs, without waiting for it. */
 void tier_read_prefetch(struct broker *b);
 
-/* Releases the records of a search in which the tier failed, and returns the client's error. */
-err_t tier_read_fail_search(struct store_found *found) MUST_CHECK;
+/* Says why a search by key is incomplete, if it is. The client gets this as an error if nothing was
+ * found, and otherwise as the remark of the records. */
+err_t tier_read_check_search(const struct store_found *found) MUST_CHECK;
 
 /* As store_record_at(), for a record of a topic that never goes to the tier. */
 err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *out) MUST_CHECK;

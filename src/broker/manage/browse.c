@@ -107,8 +107,9 @@ struct key_search {
 static void reply_found(void *ctx, struct store_found *found)
 {
     struct key_search *search = ctx;
-    if (found->error) {
-        call_fail(search->call, tier_read_fail_search(found));
+    err_t gap = tier_read_check_search(found);
+    if (gap && !found->count) {
+        call_fail(search->call, gap);
         free(search);
         return;
     }
@@ -121,7 +122,9 @@ static void reply_found(void *ctx, struct store_found *found)
         }
         pin_release(&found->record[i]);
     }
-    call_reply(search->call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&excerpts));
+    call_reply(search->call, RESPONSE_SUCCESS, gap ? err_text(gap) : NULL, NULL, NULL,
+               buf_slice(&excerpts));
+    err_free(gap);
     buf_done(&excerpts);
     free(search);
 }

@@ -21,8 +21,9 @@ static void on_found(void *ctx, struct store_found *found)
 {
     struct call *call = ctx;
     struct query_message_reply_header reply = {.index_last_update_timestamp = 0};
-    if (found->error) {
-        call_fail(call, tier_read_fail_search(found));
+    err_t gap = tier_read_check_search(found);
+    if (gap && !found->count) {
+        call_fail(call, gap);
         return;
     }
     if (!found->count) {
@@ -33,14 +34,15 @@ static void on_found(void *ctx, struct store_found *found)
     reply.index_last_update_timestamp = found->index_ms;
     reply.index_last_update_phyoffset = found->index_offset;
     size_t dropped = drop_oldest(found, call_max_reply_bytes(call));
-    call_reply_pinned(call, RESPONSE_SUCCESS, NULL, &query_message_reply_kind, &reply,
+    call_reply_pinned(call, RESPONSE_SUCCESS, gap ? err_text(gap) : NULL, &query_message_reply_kind, &reply,
                       found->record + dropped, found->count - dropped);
+    err_free(gap);
 }
 
 /* A unique key names one message, so any copy of it is an answer. */
 static void on_found_unique(void *ctx, struct store_found *found)
 {
-    if (found->count) found->error = NULL;
+    if (found->count) found->incomplete = false;
     on_found(ctx, found);
 }
 

@@ -6,10 +6,12 @@
 #include "store/tier/read/reader.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { RESEND_MS = 60000 };   /* The tier is searched this far back for duplicates of a message that a producer sent again. */
+enum { DEADLINE_MS = 2500 };  /* The search of the tier ends this long after the request, because `skylark admin` waits for 3 s. */
 
 /* Somebody who looks for a key. */
 struct pending_find {
@@ -26,6 +28,7 @@ struct pending_find {
     bool is_local;              /* The tier is not searched. */
     struct segment_key_query tier_query;
     int64_t tier_due_ms;        /* mono_ms at which the search of the tier gives up */
+    struct timer tier_deadline;
     size_t copied_bytes;        /* Of records from the tier, as counted in the memory budget. */
 };
 
@@ -115,6 +118,7 @@ static bool collect(struct pending_find *p, struct store_found *found)
 
 static void finish(struct pending_find *p, const char *tier_error)
 {
+    timer_stop(p->store->tasks, &p->tier_deadline);
     p->found.error = tier_error;
     p->found.incomplete = p->query.incomplete || tier_error;
     memory_recount(MEMORY_MESSAGES, &p->copied_bytes, 0);
@@ -138,6 +142,17 @@ static void add_older(struct pending_find *p, struct pinned record)
     if (has_unique_key(&m, p) && p->tier_query.begin_ms < m.store_ms - RESEND_MS) p->tier_query.begin_ms = m.store_ms - RESEND_MS;
 }
 
+/* The search goes back in time, so the caller can continue it with an earlier end. */
+static void give_up(void *ctx)
+{
+    struct pending_find *p = ctx;
+    char text[160];
+    snprintf(text, sizeof text, "the search has not ended in time; to go on, ask again with the end timestamp %" PRId64,
+             tier_unsearched_end_ms(p->store, p->topic, &p->tier_query));
+    store_fetch_cancel(&p->fetch);
+    finish(p, text);
+}
+
 static void search_tier(struct store_fetch *fetch)
 {
     struct pending_find *p = LIST_OWNER(fetch, struct pending_find, fetch);
@@ -150,16 +165,8 @@ static void search_tier(struct store_fetch *fetch)
         else if (tier_read_by_key(s, p->topic, &p->tier_query, &record)) add_older(p, record);
         else break;
     }
-    if (!error && store_is_cold(s)) {
-        fetch->timeout_ms = (int32_t)(p->tier_due_ms - tasks_mono_ms(s->tasks));
-        if (fetch->timeout_ms > 0) {
-            store_fetch(s, fetch);
-            return;
-        }
-        store_forget_cold(s);
-        error = "the search of the tier has not ended in time; ask for a shorter time range";
-    }
-    finish(p, error);
+    if (!error && store_is_cold(s)) store_fetch(s, fetch);
+    else finish(p, error);
 }
 
 static void show_found(struct pending_find *p)
@@ -185,7 +192,8 @@ static void show_found(struct pending_find *p)
     p->tier_query = (struct segment_key_query){
         .hash = p->query.hash, .begin_ms = p->query.begin_ms, .end_ms = p->query.end_ms, .below_log_offset = commit_log_first(&s->log),
     };
-    p->tier_due_ms = tasks_mono_ms(s->tasks) + STORE_FETCH_TIMEOUT_MS;
+    int64_t left_ms = p->tier_due_ms - tasks_mono_ms(s->tasks);
+    timer_start(s->tasks, &p->tier_deadline, left_ms > 0 ? left_ms : 0);
     p->fetch = (struct store_fetch){.done = search_tier};
     search_tier(&p->fetch);
 }
@@ -206,6 +214,8 @@ void store_find(struct store *s, const struct store_find *f, find_done *done, vo
     p->is_local = f->is_local;
     p->done = done;
     p->ctx = ctx;
+    p->tier_due_ms = tasks_mono_ms(s->tasks) + DEADLINE_MS;
+    timer_init(&p->tier_deadline, give_up, p);
     p->fetch = (struct store_fetch){.done = on_fetched};
     p->query = (struct index_query){
         .hash = f->by_tags ? index_tag_hash(f->topic, f->key) : index_hash(f->topic, f->key), .begin_ms = f->begin_ms, .end_ms = f->end_ms,

@@ -60,6 +60,10 @@ bool tier_read_record(struct store *s, int64_t log_offset, struct pinned *out);
 bool tier_read_by_key(struct store *s, struct slice topic, struct segment_key_query *query,
                       struct pinned *out);
 
+/* Returns the latest store time that a record can have which that search has not reached. */
+int64_t tier_unsearched_end_ms(struct store *s, struct slice topic,
+                               const struct segment_key_query *query);
+
 /* As store_fetch(), while store_needs_tier(). */
 void tier_reader_fetch(struct tier_reader *reader, struct store_fetch *asker);
 

@@ -102,3 +102,16 @@ bool tier_read_by_key(struct store *s, struct slice topic, struct segment_key_qu
     }
     return false;
 }
+
+int64_t tier_unsearched_end_ms(struct store *s, struct slice topic,
+                               const struct segment_key_query *query)
+{
+    size_t count;
+    int64_t end_ms = 0;
+    const struct tier_segment *segments = tier_topic_segments(s, topic, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (may_match(&segments[i], query) && segments[i].last_ms > end_ms)
+            end_ms = segments[i].last_ms;
+    }
+    return end_ms && end_ms < query->end_ms ? end_ms : query->end_ms;
+}
