@@ -83,7 +83,13 @@ broker:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
-  # Additions to the pod template, for example spec: {serviceAccountName: mq}.
+  # The identity by which a cloud gives brokers credentials for the bucket.
+  serviceAccount:
+    # Without this, `name` is an account that exists. With it, the default is RELEASE-broker.
+    create: false
+    name: ""
+    annotations: {}
+  # Additions to the pod template, for example metadata: {labels: {team: payments}}.
   pod: {}
 
 namesrv:

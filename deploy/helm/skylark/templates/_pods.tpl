@@ -21,11 +21,21 @@ nodeSelector: {{ toJson .nodeSelector }}
 tolerations: {{ toJson .tolerations }}
 {{- end }}
 
+{{/* The name of the brokers' service account, or nothing. Takes the root context. */}}
+{{- define "skylark.brokerAccount" -}}
+{{- with .Values.broker.serviceAccount }}
+{{- if .name }}{{ .name }}{{ else if .create }}{{ include "skylark.name" (list $ "broker") }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The part of a pod's specification that all components share. */}}
 {{- define "skylark.pod" -}}
 {{- $root := first . }}
 {{- $role := include "skylark.role" . -}}
 automountServiceAccountToken: false
+{{- if and (eq $role "broker") (include "skylark.brokerAccount" $root) }}
+serviceAccountName: {{ include "skylark.brokerAccount" $root | quote }}
+{{- end }}
 terminationGracePeriodSeconds: 60
 {{ include "skylark.podBasics" $root }}
 {{ include "skylark.nodes" (index $root.Values $role) }}
