@@ -7,6 +7,10 @@ room(object_store
     retry.c
     s3/bucket.c
     s3/credentials.c
+    s3/credentials/fetch.c
+    s3/credentials/profile.c
+    s3/credentials/provider.c
+    s3/credentials/source.c
     s3/exchange.c
     s3/probe.c
     s3/refusal.c
@@ -15,7 +19,7 @@ room(object_store
     s3/signature.c
     seal.c
     self_test.c
-  TESTS directory/files_test.c s3/s3_test.c seal_test.c
+  TESTS directory/files_test.c s3/credentials_test.c s3/s3_test.c seal_test.c
   TEST_LIBS sim_disk
   USES os codec http_target
   LIBS OpenSSL::Crypto)

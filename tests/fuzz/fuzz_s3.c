@@ -1,9 +1,10 @@
 /* A response of S3: a byte for the kind of call, the status, a counted header, and the body. The
- * same bytes are also read as an AWS credentials file. */
+ * same bytes are also read as an AWS file, a command, and a document with credentials. */
 #include "base/text.h"
 #include "fuzz/fuzz.h"
 #include "object_store/names.h"
 #include "object_store/s3/credentials.h"
+#include "object_store/s3/credentials/profile.h"
 #include "object_store/s3/probe.h"
 #include "object_store/s3/reply.h"
 
@@ -40,12 +41,26 @@ static void check_probe(struct slice outcomes)
     }
 }
 
+static void read_credentials(struct slice text)
+{
+    struct s3_credentials credentials = {0};
+    struct buf words = BUF_EMPTY;
+    struct slice value = s3_profile_value(text, "a", "k");
+    err_free(s3_credentials_set(value, value, value, &credentials));
+    err_free(s3_credentials_parse_json(text, text.n & 1, &credentials));
+    err_free(s3_credentials_parse_sts(text, &credentials));
+    err_free(s3_credentials_refusal(400, text));
+    FUZZ_EXPECT(!strpbrk(credentials.access_key, "\r\n") && !strpbrk(credentials.token, "\r\n"));
+    if (s3_split_command(text, &words)) FUZZ_EXPECT(!words.p[words.n - 1]);
+    s3_profile_list(text, &words);
+    buf_done(&words);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     if (n < 3) return 0;
-    struct s3_credentials credentials;
-    struct slice value = s3_profile_value(slice_of(p, n), "a", "k"), rest = slice_of(p + 3, n - 3);
-    err_free(s3_credentials_set(value, value, value, &credentials));
+    read_credentials(slice_of(p, n));
+    struct slice rest = slice_of(p + 3, n - 3);
 
     struct object_call call = {
         .method = p[0] & 3, .key = "a/", .offset = p[0] & 8, .size = p[0] & 16};

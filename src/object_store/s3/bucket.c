@@ -7,8 +7,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-enum { RELOAD_MS = 1000 };
-
 static bool is_word(struct slice text)
 {
     return object_key_is_valid(text, false) && !text_contains(text, "/") &&
@@ -91,14 +89,17 @@ err_t s3_bucket_init(struct s3_bucket *bucket, const struct object_store_options
     if (ca_file.n) bucket->ca_file = must_dup(ca_file);
     struct slice access_key = slice_text(options->access_key);
     struct slice secret_key = slice_text(options->secret_key);
-    if (!access_key.n && !secret_key.n) return NULL;
-    bucket->reload_due_ms = INT64_MAX;
+    if (!access_key.n && !secret_key.n) {
+        bucket->provider = s3_provider_new(fs, (int)options->stall_ms);
+        return NULL;
+    }
     return err_in(s3_credentials_set(access_key, secret_key, SLICE(""), &bucket->credentials),
                   "objectStoreAccessKey and objectStoreSecretKey");
 }
 
 void s3_bucket_done(struct s3_bucket *bucket)
 {
+    s3_provider_free(bucket->provider);
     explicit_bzero(&bucket->credentials, sizeof bucket->credentials);
     buf_done(&bucket->address.origin);
     buf_done(&bucket->address.path);
@@ -106,12 +107,8 @@ void s3_bucket_done(struct s3_bucket *bucket)
     free(bucket->ca_file);
 }
 
-err_t s3_bucket_reload(struct s3_bucket *bucket, int64_t now_ms)
+err_t s3_bucket_reload(struct s3_bucket *bucket)
 {
-    if (now_ms < bucket->reload_due_ms) return NULL;
-    err_t e = s3_credentials_load(bucket->fs, &bucket->credentials);
-    if (!*bucket->credentials.access_key) return e;
-    err_drop(e, "the file may be half written, so the previous credentials stay");
-    bucket->reload_due_ms = now_ms + RELOAD_MS;
-    return NULL;
+    if (!bucket->provider) return NULL;
+    return s3_provider_get(bucket->provider, bucket->region, &bucket->credentials);
 }

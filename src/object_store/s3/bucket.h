@@ -4,7 +4,7 @@
 
 #include "http_target/url.h"
 #include "object_store/object_store.h"
-#include "object_store/s3/credentials.h"
+#include "object_store/s3/credentials/provider.h"
 
 struct s3_address {
     struct url_target target;
@@ -21,7 +21,7 @@ struct s3_bucket {
     char *ca_file;
     int64_t stall_ms;
     struct s3_credentials credentials;
-    int64_t reload_due_ms;
+    struct s3_provider *provider; /* NULL if the configuration has the keys. */
 };
 
 /* Reads small local files. It needs s3_bucket_done(), also after an error. Errors: CONFIG. */
@@ -29,7 +29,7 @@ err_t s3_bucket_init(struct s3_bucket *bucket, const struct object_store_options
                      struct fs *fs) MUST_CHECK;
 void s3_bucket_done(struct s3_bucket *bucket);
 
-/* Reads the credentials again if they are a second old. Fails only if there never were any. */
-err_t s3_bucket_reload(struct s3_bucket *bucket, int64_t now_ms) MUST_CHECK;
+/* Brings `credentials` up to date; see s3_provider_get(). */
+err_t s3_bucket_reload(struct s3_bucket *bucket) MUST_CHECK;
 
 #endif

@@ -1,54 +1,17 @@
 #include "object_store/s3/credentials.h"
 
+#include "base/json.h"
 #include "base/text.h"
+#include "object_store/s3/reply.h"
 
 #include <ctype.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <time.h>
 
-enum { FILE_BYTES_MAX = 1 << 20 };
+enum { TIME_BYTES = 64, CODE_BYTES_MAX = 48 };
+enum field { ACCESS_KEY, SECRET_KEY, SESSION_TOKEN, TOKEN, EXPIRATION, VERSION, FIELDS };
 
-static const char *variable(const char *name, const char *otherwise)
-{
-    const char *value = getenv(name);
-    return value && *value ? value : otherwise;
-}
-
-static const char *profile_name(void)
-{
-    return variable("AWS_PROFILE", "default");
-}
-
-static bool is_heading_of(struct slice line, const char *profile)
-{
-    struct slice rest = slice_skip(line, 1), name;
-    if (!text_next_item(&rest, ']', &name)) return false;
-    text_skip_nocase(&name, "profile ");
-    return slice_eq(slice_trim(name), slice_text(profile));
-}
-
-/* A comment starts after a blank. */
-static struct slice without_comment(struct slice value)
-{
-    for (size_t i = 1; i < value.n; i++) {
-        if ((value.p[i] == '#' || value.p[i] == ';') && isblank(value.p[i - 1])) value.n = i;
-    }
-    return slice_trim(value);
-}
-
-struct slice s3_profile_value(struct slice text, const char *profile, const char *setting)
-{
-    struct slice line, value = {0};
-    bool is_inside = false;
-    while (text_next_item(&text, '\n', &line)) {
-        if (line.p[0] == '[') is_inside = is_heading_of(line, profile);
-        if (!is_inside || !text_skip_nocase(&line, setting)) continue;
-        line = slice_trim(line);
-        if (text_skip_nocase(&line, "=")) value = without_comment(slice_trim(line));
-    }
-    return value;
-}
+static const char *const field_names[FIELDS] = {"AccessKeyId", "SecretAccessKey", "SessionToken",
+                                                "Token",       "Expiration",      "Version"};
 
 static bool fits_header(struct slice text, size_t capacity)
 {
@@ -70,69 +33,83 @@ err_t s3_credentials_set(struct slice access_key, struct slice secret_key, struc
     *slice_move((uint8_t *)out->access_key, access_key) = 0;
     *slice_move((uint8_t *)out->secret_key, secret_key) = 0;
     *slice_move((uint8_t *)out->token, token) = 0;
+    out->expiry_s = INT64_MAX;
     return NULL;
 }
 
-/* A file that does not exist is empty. */
-static err_t read_shared_file(struct fs *fs, bool is_config, struct buf *out)
+/* Reads RFC 3339. A time without a zone is UTC. */
+static bool parse_time(struct slice text, int64_t *out_s)
 {
-    char usual[PATH_MAX];
-    snprintf(usual, sizeof usual, "%s/.aws/%s", variable("HOME", ""),
-             is_config ? "config" : "credentials");
-    const char *path =
-        variable(is_config ? "AWS_CONFIG_FILE" : "AWS_SHARED_CREDENTIALS_FILE", usual);
-    err_t e = fs_read_file(fs, path, FILE_BYTES_MAX, out);
-    if (err_code(e) != ERR_NOT_FOUND) return e;
-    err_free(e);
-    return NULL;
+    char copy[TIME_BYTES] = "";
+    struct tm date = {0}, zone = {0};
+    if (text.n >= sizeof copy) return false;
+    memcpy(copy, text.p, text.n);
+    const char *rest = strptime(copy, "%Y-%m-%d", &date);
+    if (rest) rest = strptime(rest + (*rest == 'T'), " %H:%M:%S", &date);
+    if (rest && *rest == '.') rest += 1 + strspn(rest + 1, "0123456789");
+    if (rest && *rest) rest = *rest == 'Z' ? rest + 1 : strptime(rest, "%z", &zone);
+    if (!rest || *rest) return false;
+    *out_s = (int64_t)timegm(&date) - zone.tm_gmtoff;
+    return true;
 }
 
-static struct slice setting_in(const struct buf *text, const char *setting)
+static err_t set_fields(const struct slice fields[static FIELDS], struct s3_credentials *out)
 {
-    return s3_profile_value(buf_slice(text), profile_name(), setting);
+    int64_t expiry_s = INT64_MAX;
+    if (!fields[ACCESS_KEY].n || !fields[SECRET_KEY].n)
+        return err_new(ERR_CONFIG, "the answer lacks AccessKeyId or SecretAccessKey");
+    if (fields[EXPIRATION].n && !parse_time(fields[EXPIRATION], &expiry_s))
+        return err_new(ERR_CONFIG, "Expiration must be a time like 2030-01-31T12:00:00Z");
+    err_t e = s3_credentials_set(fields[ACCESS_KEY], fields[SECRET_KEY],
+                                 fields[fields[SESSION_TOKEN].n ? SESSION_TOKEN : TOKEN], out);
+    if (!e) out->expiry_s = expiry_s;
+    return e;
 }
 
-static err_t load_profile(struct fs *fs, struct buf *text, struct s3_credentials *out)
+static void read_member(struct json *json, struct slice fields[static FIELDS])
 {
-    for (int is_config = 0; is_config < 2; is_config++) {
-        buf_wipe(text);
-        err_t e = read_shared_file(fs, is_config, text);
-        if (e) return e;
-        struct slice access_key = setting_in(text, "aws_access_key_id");
-        if (access_key.n)
-            return s3_credentials_set(access_key, setting_in(text, "aws_secret_access_key"),
-                                      setting_in(text, "aws_session_token"), out);
+    struct slice name = json_key(json);
+    for (int i = 0; i < FIELDS; i++) {
+        if (!text_eq_nocase(name, field_names[i])) continue;
+        fields[i] = json_text(json);
+        return;
     }
-    return err_new(ERR_CONFIG,
-                   "no credentials: set objectStoreAccessKey and objectStoreSecretKey, or "
-                   "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to the AWS "
-                   "credentials file; roles, SSO and credential_process are not supported");
+    json_skip(json);
 }
 
-/* Variables that come from a secret's file often end with a line feed. */
-static struct slice trimmed_variable(const char *name)
+err_t s3_credentials_parse_json(struct slice text, bool needs_version, struct s3_credentials *out)
 {
-    return slice_trim(slice_text(variable(name, "")));
+    if (!text.n) return err_new(ERR_CONFIG, "the answer is empty");
+    struct slice fields[FIELDS] = {0};
+    struct arena arena = ARENA_EMPTY;
+    struct json json;
+    json_begin(&json, text, &arena);
+    for (bool is_object = json_object(&json); is_object && json_next(&json);)
+        read_member(&json, fields);
+    err_t syntax = json_end(&json, "credentials");
+    err_t e = syntax ? err_new(ERR_CONFIG, "the answer is not a JSON object of credentials") : NULL;
+    err_free(syntax); /* Its text might quote a secret. */
+    if (!e && needs_version && !slice_eq(fields[VERSION], SLICE("1")))
+        e = err_new(ERR_CONFIG, "the answer's Version must be 1");
+    if (!e) e = set_fields(fields, out);
+    arena_done(&arena);
+    return e;
 }
 
-err_t s3_credentials_load(struct fs *fs, struct s3_credentials *out)
+err_t s3_credentials_parse_sts(struct slice text, struct s3_credentials *out)
 {
-    struct slice access_key = trimmed_variable("AWS_ACCESS_KEY_ID");
-    if (access_key.n)
-        return err_in(s3_credentials_set(access_key, trimmed_variable("AWS_SECRET_ACCESS_KEY"),
-                                         trimmed_variable("AWS_SESSION_TOKEN"), out),
-                      "AWS_ACCESS_KEY_ID");
-    struct buf text = BUF_EMPTY;
-    err_t e = load_profile(fs, &text, out);
-    buf_wipe(&text);
-    return err_in(e, "AWS profile %s", profile_name());
+    struct slice fields[FIELDS], credentials = s3_xml_element(text, "Credentials");
+    for (int i = 0; i < FIELDS; i++)
+        fields[i] = slice_trim(s3_xml_element(credentials, field_names[i]));
+    return set_fields(fields, out);
 }
 
-void s3_region_load(struct fs *fs, struct buf *out)
+err_t s3_credentials_refusal(int status, struct slice text)
 {
-    const char *region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION", NULL));
-    struct buf text = BUF_EMPTY;
-    if (!region) err_drop(read_shared_file(fs, true, &text), "the default region applies");
-    buf_put_slice(out, region ? slice_text(region) : setting_in(&text, "region"));
-    buf_wipe(&text);
+    struct slice code = s3_xml_element(text, "Code");
+    bool is_word = code.n && code.n <= CODE_BYTES_MAX;
+    for (size_t i = 0; is_word && i < code.n; i++)
+        is_word = isalpha(code.p[i]);
+    if (!is_word) return err_new(ERR_NETWORK, "HTTP %d", status);
+    return err_new(ERR_NETWORK, "HTTP %d %.*s", status, SLICE_ARG(code));
 }

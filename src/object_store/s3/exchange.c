@@ -5,7 +5,6 @@
 #include "codec/bytes/crc.h"
 #include "codec/bytes/md5.h"
 #include "object_store/s3/signature.h"
-#include "os/process.h"
 
 #include <inttypes.h>
 #include <time.h>
@@ -155,7 +154,7 @@ err_t s3_exchange_open(struct engine_job *job, const struct resolved *found, int
     static const char *const methods[OBJECT_METHODS] = {"PUT", "GET", "DELETE", "GET"};
     struct s3_exchange *exchange = LIST_OWNER(job, struct s3_exchange, job);
     const struct object_call *call = exchange->reply.call;
-    err_t e = s3_bucket_reload(exchange->bucket, process_mono_us() / 1000);
+    err_t e = s3_bucket_reload(exchange->bucket);
     if (e) return e;
     struct buf url = BUF_EMPTY, headers = BUF_EMPTY;
     build_request(exchange, methods[call->method], &url, &headers);

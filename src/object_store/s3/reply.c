@@ -88,19 +88,19 @@ static struct slice next_element(struct slice *text, const char *name)
     return content;
 }
 
-static struct slice element(struct slice text, const char *name)
+struct slice s3_xml_element(struct slice text, const char *name)
 {
     return next_element(&text, name);
 }
 
 static err_t read_refusal(struct s3_reply *reply, struct slice code)
 {
-    struct slice text = buf_slice(&reply->text), id = element(text, "RequestId");
-    struct slice details = element(text, "Details"); /* GCS has the reason there. */
+    struct slice text = buf_slice(&reply->text), id = s3_xml_element(text, "RequestId");
+    struct slice details = s3_xml_element(text, "Details"); /* GCS has the reason there. */
     struct s3_refusal refusal = {
         .status = reply->status,
         .code = code,
-        .message = details.n ? details : element(text, "Message"),
+        .message = details.n ? details : s3_xml_element(text, "Message"),
         .request_id = id.n ? id : buf_slice(&reply->request_id),
         .secrets = buf_slice(&reply->secrets),
     };
@@ -135,7 +135,7 @@ static err_t find_keys(const struct object_call *call, struct slice text, struct
 {
     const char *name = call->lists_folders ? "CommonPrefixes" : "Contents";
     for (struct slice entry; (entry = next_element(&text, name)).p;) {
-        struct slice key = element(entry, call->lists_folders ? "Prefix" : "Key");
+        struct slice key = s3_xml_element(entry, call->lists_folders ? "Prefix" : "Key");
         if (!key.n || !slice_starts(key, slice_text(call->key)) ||
             keys->n == OBJECT_LIST_MAX * sizeof key)
             return err_new(ERR_NETWORK, "the listing has keys that were not requested");
@@ -149,7 +149,7 @@ static err_t find_keys(const struct object_call *call, struct slice text, struct
 static err_t read_listing(struct s3_reply *reply)
 {
     struct object_call *call = reply->call;
-    struct slice text = buf_slice(&reply->text), truncated = element(text, "IsTruncated");
+    struct slice text = buf_slice(&reply->text), truncated = s3_xml_element(text, "IsTruncated");
     if (!truncated.n || !text_contains(text, "</ListBucketResult>"))
         return err_new(ERR_NETWORK, "the reply is not a complete S3 listing");
     struct buf found = BUF_EMPTY;
@@ -164,14 +164,14 @@ static err_t read_listing(struct s3_reply *reply)
     buf_done(&found);
     call->has_more = !text_eq_nocase(truncated, "false");
     if (e || count || !call->has_more) return e;
-    buf_put_slice(&reply->next_token, element(text, "NextContinuationToken"));
+    buf_put_slice(&reply->next_token, s3_xml_element(text, "NextContinuationToken"));
     return reply->next_token.n ? NULL : err_new(ERR_NETWORK, "the listing cannot be continued");
 }
 
 err_t s3_reply_finish(struct s3_reply *reply)
 {
     struct object_call *call = reply->call;
-    struct slice code = element(buf_slice(&reply->text), "Code");
+    struct slice code = s3_xml_element(buf_slice(&reply->text), "Code");
     bool is_absent = reply->status == NOT_FOUND && slice_eq(code, SLICE("NoSuchKey"));
     bool is_ok = reply->status == OK && !code.n;
     if (reply->is_too_large) return err_new(ERR_NETWORK, "the server sent more than was requested");

@@ -29,4 +29,7 @@ bool s3_reply_add_body(struct s3_reply *reply, struct slice bytes);
 err_t s3_reply_finish(struct s3_reply *reply) MUST_CHECK;
 void s3_reply_done(struct s3_reply *reply);
 
+/* Returns the content of the first such element; `p` is NULL if there is none. */
+struct slice s3_xml_element(struct slice text, const char *name);
+
 #endif

@@ -218,6 +218,7 @@ static void close_s3(struct object_store *store)
 {
     struct s3 *s3 = LIST_OWNER(store, struct s3, store);
     s3->is_closed = true;
+    s3_provider_cancel(s3->bucket.provider);
     engine_free(s3->engine);
     unref(s3);
 }

@@ -2,6 +2,7 @@
 #include "base/text.h"
 #include "kit/test.h"
 #include "object_store/s3/bucket.h"
+#include "object_store/s3/credentials/profile.h"
 #include "object_store/s3/reply.h"
 #include "object_store/s3/signature.h"
 
