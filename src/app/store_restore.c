@@ -7,6 +7,7 @@
 #include "backup/backup.h"
 #include "base/log.h"
 #include "net/loop.h"
+#include "store/backup.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@ enum {
     OPTION_POINT,
     OPTION_LINEAGE,
     OPTION_TAKE_OVER,
+    OPTION_SKIP_GAPS,
     OPTION_SHARD
 };
 
@@ -31,7 +33,8 @@ static const char help[] =
     "       skylark store restore --list [options]\n\n"
     "Build a store from its backup. DIR becomes storePathRootDir, and must be empty. The\n"
     "configuration gives the object store, backupKeyFile, brokerClusterName and brokerName.\n"
-    "No broker has to run, and nothing is written to the object store.\n\n"
+    "No broker has to run, and nothing is written to the object store.\n"
+    "Repeat the command to continue a restore that was interrupted.\n\n"
     "  -c, --config FILE     Read this broker.conf.\n"
     "      --set KEY=VALUE   Set one broker configuration key.\n"
     "      --list            List the backups of all brokers instead.\n"
@@ -44,6 +47,8 @@ static const char help[] =
     "      --lineage ID      Choose one of several backups of this broker.\n"
     "      --take-over       Replace the original broker, and continue its backup and tier.\n"
     "                        Without it the store is a copy, which leaves them alone.\n"
+    "      --skip-gaps       Leave out the messages of missing or unreadable objects, and\n"
+    "                        list them.\n"
     "      --shard N         Only this shard. By default as many as the key shards says.\n"
     "      --json            Print JSON.\n"
     "  -h, --help            Print this help.\n\n"
@@ -59,9 +64,10 @@ struct restore_call {
     struct restore_options options;
     const char *directory;
     int32_t shard, last_shard; /* `shard` is -1 until it is given or the first one begins. */
-    bool lists, prints_json, wants_help;
+    bool lists, prints_json, skips_gaps, wants_help;
     struct loop *loop;
     struct arena arena;
+    struct table skipped_objects, skipped_messages; /* Of this shard. */
     const char *step; /* Of the progress bar that is shown; NULL: none. */
     int percent;
     err_t error;
@@ -85,6 +91,7 @@ static err_t take_option(struct restore_call *c, int option, const char *value)
     case OPTION_JSON: c->prints_json = true; return NULL;
     case OPTION_LIST: c->lists = true; return NULL;
     case OPTION_TAKE_OVER: o->takes_over = true; return NULL;
+    case OPTION_SKIP_GAPS: c->skips_gaps = true; return NULL;
     case OPTION_TIME:
         return expect(param_read_time(text, tasks_wall_ms(o->source.tasks), &o->time_ms) &&
                           o->time_ms > 0,
@@ -118,6 +125,7 @@ static err_t read_options(struct restore_call *c, int argc, char **argv)
         {"point", required_argument, NULL, OPTION_POINT},
         {"lineage", required_argument, NULL, OPTION_LINEAGE},
         {"take-over", no_argument, NULL, OPTION_TAKE_OVER},
+        {"skip-gaps", no_argument, NULL, OPTION_SKIP_GAPS},
         {"shard", required_argument, NULL, OPTION_SHARD},
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
@@ -181,7 +189,8 @@ static void put_lineage(struct table *table, const struct backup_lineage *lineag
 {
     const struct backup_point *point = &lineage->newest;
     struct slice rest = slice_text(lineage->prefix), level;
-    for (int i = 0; rest.n && slice_split(&rest, '/', &level); i++) {
+    for (int i = 0; i < 4; i++) {
+        if (!rest.n || !slice_split(&rest, '/', &level)) level = SLICE("");
         if (i != 2) row_text(table, level); /* The third level is always "backup". */
     }
     const struct cell cells[] = {
@@ -189,12 +198,13 @@ static void put_lineage(struct table *table, const struct backup_lineage *lineag
         {CELL_TIME, .number = point->oldest_ms},
         {CELL_TIME, .number = point->time_ms},
         {CELL_NUMBER, .number = point->number},
+        {lineage->complete ? CELL_NUMBER : CELL_NONE, .number = lineage->complete},
         {CELL_NUMBER, .number = point->log_end - point->log_start},
         {CELL_TEXT, slice_text(point->address)},
     };
     for (size_t i = 0; i < sizeof cells / sizeof *cells; i++)
         row_cell(table, point->number ? cells[i] : (struct cell){CELL_NONE});
-    if (point->number) {
+    if (point->number && !lineage->error) {
         row_none(table);
     } else {
         row_text(table,
@@ -205,15 +215,18 @@ static void put_lineage(struct table *table, const struct backup_lineage *lineag
 static void on_listed(void *ctx, err_t e, const struct backup_lineage *lineages, size_t count)
 {
     static const struct column columns[] = {
-        {"cluster", CELL_TEXT}, {"broker", CELL_TEXT},      {"lineage", CELL_TEXT},
-        {"copy", CELL_FLAG},    {"oldestPoint", CELL_TIME}, {"newestPoint", CELL_TIME},
-        {"point", CELL_NUMBER}, {"logBytes", CELL_NUMBER},  {"writer", CELL_TEXT},
-        {"error", CELL_TEXT},
+        {"cluster", CELL_TEXT}, {"broker", CELL_TEXT},          {"lineage", CELL_TEXT},
+        {"copy", CELL_FLAG},    {"oldestPoint", CELL_TIME},     {"newestPoint", CELL_TIME},
+        {"point", CELL_NUMBER}, {"completePoint", CELL_NUMBER}, {"logBytes", CELL_NUMBER},
+        {"writer", CELL_TEXT},  {"error", CELL_TEXT},
     };
     struct restore_call *c = ctx;
     struct outcome outcome;
     outcome_init(&outcome, &c->arena);
     if (!count) outcome_line(&outcome, "The object store has no backup.");
+    if (count)
+        outcome_line(&outcome, "A complete point has all its objects. Their contents and the "
+                               "tier's messages are not checked.");
     struct table *table = OUTCOME_TABLE(&outcome, "backups", columns);
     for (size_t i = 0; i < count; i++)
         put_lineage(table, &lineages[i]);
@@ -222,6 +235,60 @@ static void on_listed(void *ctx, err_t e, const struct backup_lineage *lineages,
 }
 
 /* --- restoring --- */
+
+static void put_skipped_object(void *c, const char *key, const char *why)
+{
+    struct table *table = &((struct restore_call *)c)->skipped_objects;
+    row_text(table, arena_copy(table->arena, slice_text(key)));
+    row_text(table, slice_text(why));
+}
+
+static void put_skipped_messages(void *c, const struct lost_messages *lost)
+{
+    struct table *table = &((struct restore_call *)c)->skipped_messages;
+    row_text(table, arena_copy(table->arena, lost->topic));
+    row_number(table, lost->queue_id);
+    row_cell(table,
+             (struct cell){lost->first < 0 ? CELL_NONE : CELL_NUMBER, .number = lost->first});
+    row_number(table, lost->end - 1);
+}
+
+static void allow_gaps(struct restore_call *c)
+{
+    static const struct column objects[] = {{"object", CELL_TEXT}, {"reason", CELL_TEXT}};
+    static const struct column messages[] = {{"topic", CELL_TEXT},
+                                             {"queue", CELL_NUMBER},
+                                             {"firstOffset", CELL_NUMBER},
+                                             {"lastOffset", CELL_NUMBER}};
+    c->skipped_objects = (struct table){"missingObjects", objects, 2, &c->arena};
+    c->skipped_messages = (struct table){"missingMessages", messages, 4, &c->arena};
+    c->options.skipped_object = put_skipped_object;
+    c->options.skipped_messages = put_skipped_messages;
+}
+
+static void put_table(struct outcome *outcome, const struct table *table)
+{
+    *outcome_table(outcome, table->name, table->columns, table->width) = *table;
+}
+
+static bool shard_has_file(const struct restore_call *c, int32_t shard, const char *name)
+{
+    struct buf path = BUF_EMPTY;
+    char *root = shard ? shard_path(c->directory, slice_text(c->directory), (size_t)shard) : NULL;
+    buf_printf(&path, "%s/%s%c", root ? root : c->directory, name, 0);
+    bool exists = access((const char *)path.p, F_OK) == 0;
+    buf_done(&path);
+    free(root);
+    return exists;
+}
+
+/* The last shard is never passed, so a restore that has finished is still refused. */
+static void pass_restored_shards(struct restore_call *c)
+{
+    while (c->shard < c->last_shard && shard_has_file(c, c->shard, RESTORED_MARK) &&
+           !shard_has_file(c, c->shard, RESTORE_INCOMPLETE_MARK))
+        fprintf(stderr, "Shard %d is restored already, and stays as it is.\n", c->shard++);
+}
 
 static void free_names(struct restore_options *o)
 {
@@ -246,6 +313,7 @@ static err_t restore_shard(struct restore_call *c)
         o->log_folder = log_folder ? must_strdup(log_folder) : NULL;
     }
     o->seed = random_seed();
+    if (c->skips_gaps) allow_gaps(c);
     return backup_restore(o);
 }
 
@@ -265,6 +333,10 @@ static void print_restored(struct restore_call *c, int64_t lineage,
     outcome_number(&outcome, "logStart", point->log_start);
     outcome_number(&outcome, "logEnd", point->log_end);
     outcome_flag(&outcome, "takeOver", o->takes_over);
+    if (c->skips_gaps) {
+        put_table(&outcome, &c->skipped_objects);
+        put_table(&outcome, &c->skipped_messages);
+    }
     print_outcome(c, &outcome);
 }
 
@@ -289,9 +361,10 @@ static err_t run_call(struct restore_call *c)
                        "set tieredStoreFilePath, or objectStoreEndpoint and objectStoreBucket");
     c->last_shard = c->shard < 0 ? c->config.broker.shards - 1 : c->shard;
     if (c->shard < 0) c->shard = 0;
+    if (!c->lists) pass_restored_shards(c);
     if (isatty(STDERR_FILENO)) c->options.progress = show_progress;
     err_t e = seal_keys_load(source->fs, c->config.store.backup_key_file, &c->keys);
-    if (!e) e = c->lists ? backup_list(source, on_listed, c) : restore_shard(c);
+    if (!e) e = c->lists ? backup_list_checked(source, on_listed, c) : restore_shard(c);
     if (e) return e;
     real_loop_run(c->loop);
     return c->error;

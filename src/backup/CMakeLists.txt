@@ -10,7 +10,9 @@ room(backup
     files.c
     format.c
     join.c
+    list.c
     restore.c
+    survey.c
     tier_visit.c
     verify.c
     writer.c

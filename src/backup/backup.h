@@ -25,6 +25,7 @@ struct backup_lineage {
     int64_t id;
     struct backup_point newest; /* Its number is 0 if none is complete or readable. */
     err_t error;                /* Why the newest point is unreadable; else NULL. */
+    int64_t complete;           /* See backup_list_checked(). */
 };
 
 /* Takes e. The lineages are valid during the call. */
@@ -33,6 +34,10 @@ typedef void backup_list_done(void *ctx, err_t e, const struct backup_lineage *l
 
 /* Lists the lineages of all clusters and broker groups. Errors: CONFIG. */
 err_t backup_list(const struct backup_source *source, backup_list_done *done, void *ctx) MUST_CHECK;
+/* Also sets `complete` to the newest point whose objects are all listed, or 0, and `error` to what
+ * the newest point lacks. A directory that may not be listed appears as a lineage with id 0. */
+err_t backup_list_checked(const struct backup_source *source, backup_list_done *done,
+                          void *ctx) MUST_CHECK;
 
 /* --- restoring --- */
 
@@ -42,9 +47,13 @@ err_t backup_list(const struct backup_source *source, backup_list_done *done, vo
 #define RESTORED_FORWARDERS_KEY "forwarders="
 #define RESTORED_EARLIER_KEY "earlierForwarders="
 
+enum { RESTORE_OUTAGE_MAX_MS = 15 * 60000 };
+
+struct lost_messages;
+
 struct restore_options {
     struct backup_source source;
-    const char *root;       /* It must be empty or absent. */
+    const char *root;       /* Empty, absent, or left by an interrupted restore. */
     const char *log_folder; /* storePathCommitLog, or NULL. */
     int64_t lineage;        /* 0: the only one that can be meant. */
     int64_t time_ms;        /* The newest point up to this time; 0: the newest of all. */
@@ -56,6 +65,9 @@ struct restore_options {
     /* Takes e. The point is valid during the call, and only without an error. */
     void (*done)(void *ctx, err_t e, int64_t lineage, const struct backup_point *point);
     void *ctx;
+    /* With these two, the restore leaves out the messages that it cannot read, and reports them. */
+    void (*skipped_object)(void *ctx, const char *key, const char *why);
+    void (*skipped_messages)(void *ctx, const struct lost_messages *lost);
 };
 
 /* Builds a store, and blocks the loop for its file operations. Errors: EXISTS, CONFIG, IO. Those of

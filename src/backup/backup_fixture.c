@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { STEP_MS = 20, BODY_BYTES = 1000, PATIENCE_STEPS = 50000 };
+enum { STEP_MS = 20, BODY_BYTES = 1000, PATIENCE_STEPS = 60000 };
 
 #define KEY "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 

@@ -35,11 +35,32 @@ static void add_prefix(struct catalog *catalog, const char *prefix)
     catalog->prefix_count++;
 }
 
+int catalog_http_status(err_t e)
+{
+    const char *status = e ? strstr(err_text(e), "HTTP ") : NULL;
+    return status ? (int)strtol(status + strlen("HTTP "), NULL, 10) : 0;
+}
+
+static bool is_kept_refusal(const struct catalog *catalog, err_t e)
+{
+    return catalog->keeps_refusals && catalog->prefix_count > 1 && catalog_http_status(e) == 403;
+}
+
+static struct backup_lineage *add_lineage(struct catalog *catalog, const char *prefix)
+{
+    struct backup_lineage lineage = {0};
+    snprintf(lineage.prefix, sizeof lineage.prefix, "%s", prefix);
+    parse_lineage(prefix, &lineage.id);
+    catalog->lineages = must_realloc(catalog->lineages, (catalog->count + 1) * sizeof lineage);
+    catalog->lineages[catalog->count] = lineage;
+    return &catalog->lineages[catalog->count++];
+}
+
 static void on_newest(void *ctx, struct bucket_reply *reply)
 {
     struct catalog *catalog = ctx;
     struct backup_lineage *lineage = &catalog->lineages[catalog->count - 1];
-    if (err_code(reply->error) == ERR_NOT_AVAILABLE) {
+    if (err_code(reply->error) == ERR_NOT_AVAILABLE && !is_kept_refusal(catalog, reply->error)) {
         catalog->done(catalog, bucket_take_error(reply));
         return;
     }
@@ -52,11 +73,12 @@ static void on_points(void *ctx, struct bucket_reply *reply)
 {
     struct catalog *catalog = ctx;
     char key[OBJECT_KEY_BYTES];
-    if (reply->error) {
+    if (reply->error && !is_kept_refusal(catalog, reply->error)) {
         catalog->done(catalog, bucket_take_error(reply));
         return;
     }
-    int64_t newest = bucket_newest_point(reply->bytes);
+    int64_t newest = reply->error ? 0 : bucket_newest_point(reply->bytes);
+    catalog->lineages[catalog->count - 1].error = bucket_take_error(reply);
     if (!newest) {
         visit_next(catalog);
         return;
@@ -69,11 +91,7 @@ static void on_points(void *ctx, struct bucket_reply *reply)
 static void load_lineage(struct catalog *catalog, const char *prefix)
 {
     char key[OBJECT_KEY_BYTES];
-    struct backup_lineage lineage = {0};
-    snprintf(lineage.prefix, sizeof lineage.prefix, "%s", prefix);
-    parse_lineage(prefix, &lineage.id);
-    catalog->lineages = must_realloc(catalog->lineages, (catalog->count + 1) * sizeof lineage);
-    catalog->lineages[catalog->count++] = lineage;
+    add_lineage(catalog, prefix);
     backup_directory_key(prefix, BACKUP_POINTS, key);
     bucket_start(catalog->bucket,
                  &(struct bucket_request){OBJECT_LIST, key, .done = on_points, catalog});
@@ -91,7 +109,10 @@ static void on_prefixes(void *ctx, struct bucket_reply *reply)
     if (!e && catalog->prefix_count > CATALOG_PREFIXES_MAX)
         e = err_new(ERR_NOT_AVAILABLE, "the bucket has more than %d directories",
                     CATALOG_PREFIXES_MAX);
-    if (e) {
+    if (is_kept_refusal(catalog, e)) {
+        add_lineage(catalog, reply->key)->error = e;
+        visit_next(catalog);
+    } else if (e) {
         catalog->done(catalog, e);
     } else if (reply->has_more && last) {
         list_below(catalog, reply->key, last);
@@ -138,35 +159,7 @@ void catalog_done(struct catalog *catalog)
     }
     free(catalog->lineages);
     buf_done(&catalog->prefixes);
-    *catalog = (struct catalog){catalog->done};
-}
-
-/* --- the whole bucket --- */
-
-struct listing {
-    struct catalog catalog;
-    backup_list_done *done;
-    void *ctx;
-};
-
-static void on_listed(struct catalog *catalog, err_t e)
-{
-    struct listing *listing = LIST_OWNER(catalog, struct listing, catalog);
-    bucket_close(catalog->bucket);
-    listing->done(listing->ctx, e, catalog->lineages, catalog->count);
-    catalog_done(catalog);
-    free(listing);
-}
-
-err_t backup_list(const struct backup_source *source, backup_list_done *done, void *ctx)
-{
-    struct bucket *bucket;
-    err_t e = bucket_open(source, READER_ATTEMPTS, &bucket);
-    if (e) return e;
-    struct listing *listing = must_alloc(sizeof *listing);
-    *listing = (struct listing){{on_listed}, done, ctx};
-    catalog_load(&listing->catalog, bucket, "");
-    return NULL;
+    *catalog = (struct catalog){catalog->done, .keeps_refusals = catalog->keeps_refusals};
 }
 
 /* --- a point by its time --- */
@@ -194,7 +187,8 @@ static void on_probed(void *ctx, struct bucket_reply *reply)
         probe_point(search, reply->tag + 1);
         return;
     }
-    if (point.number && point.time_ms <= search->time_ms) {
+    if (point.number && point.time_ms <= search->time_ms &&
+        (!search->accepts || search->accepts(search, &point))) {
         backup_point_copy(&search->found, &point);
         search->low = reply->tag + 1;
     } else {

@@ -14,6 +14,7 @@ struct catalog {
     void (*done)(struct catalog *catalog, err_t e); /* Takes e: NOT_AVAILABLE. */
     struct backup_lineage *lineages;
     size_t count;
+    bool keeps_refusals; /* HTTP 403 below the prefix is only the error of a lineage. */
 
     /* Private. */
     struct bucket *bucket;
@@ -27,6 +28,12 @@ void catalog_load(struct catalog *catalog, struct bucket *bucket, const char *pr
 /* Releases the results. The catalog can be loaded again. */
 void catalog_done(struct catalog *catalog);
 
+/* Returns the status of the S3 reply that caused the error, or 0. */
+int catalog_http_status(err_t e);
+
+struct point_search;
+typedef bool point_filter(const struct point_search *search, const struct backup_point *point);
+
 struct point_search {
     /* Takes e: NOT_AVAILABLE. */
     void (*done)(struct point_search *search, err_t e);
@@ -36,6 +43,7 @@ struct point_search {
     const char *prefix;
     int64_t low, high; /* The numbers to search, both included; at least one. */
     int64_t time_ms;
+    point_filter *accepts; /* May be NULL. It accepts all points up to some number. */
 };
 
 /* Finds the last readable point whose time is at most time_ms. */

@@ -134,6 +134,7 @@ void earlier_state_read(struct earlier_state *s)
     }
     s->time_ms = INT64_MAX;
     s->cluster.done = on_cluster_loaded;
+    s->cluster.keeps_refusals = true;
     object_group_prefix(s->options->source.cluster, s->options->source.broker_name, prefix);
     prefix[strcspn(prefix, "/") + 1] = 0;
     catalog_load(&s->cluster, s->bucket, prefix);

@@ -1,15 +1,19 @@
 /* Chooses a point, and downloads it into a new store: the tier's manifest, the state, the log and
- * the compacted messages. The directory stays untouched until the state has been read. */
+ * the compacted messages. The directory stays untouched until the state has been read.
+ * A step that meets an outage is repeated. */
 #include "backup/catalog.h"
 #include "backup/download.h"
 #include "backup/earlier.h"
 #include "backup/files.h"
-#include "backup/tier_visit.h"
+#include "backup/survey.h"
 #include "base/cursor.h"
+#include "base/log.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+
+enum { RETRY_MS = 2000 };
 
 struct restore {
     struct restore_options options;
@@ -18,11 +22,14 @@ struct restore {
     const struct backup_lineage *lineage;
     struct point_search search; /* Its `found` is the chosen point. */
     struct download download;
-    struct buf tier_manifest, changes;
+    struct point_survey survey;
+    struct buf changes;
     struct backup_files files;
     struct earlier_state earlier;
     struct store_restore *target;
-    int64_t log_bytes;
+    size_t log_file; /* The one that is downloaded, counted from the point's first. */
+    struct timer retry;
+    int64_t outage_end_ms; /* When to give up; 0: there is no outage. */
 };
 
 static void finish(void *ctx, err_t e)
@@ -35,9 +42,35 @@ static void finish(void *ctx, err_t e)
     catalog_done(&r->catalog);
     earlier_state_done(&r->earlier);
     backup_files_done(&r->files);
-    buf_done(&r->tier_manifest);
+    point_survey_done(&r->survey);
     buf_wipe(&r->changes);
     free(r);
+}
+
+/* Silence is an outage only once the server has answered: before that, the address may be wrong. */
+static bool is_outage(const struct restore *r, err_t e)
+{
+    int status = catalog_http_status(e);
+    if (err_code(e) != ERR_NOT_AVAILABLE) return false;
+    if (status < 300) return r->lineage;
+    return status == 408 || status == 429 || (status >= 500 && status != 501);
+}
+
+/* If it returns true, it has taken e, and `step` runs again. */
+static bool retry_step(struct restore *r, err_t e, void (*step)(void *r))
+{
+    struct tasks *tasks = r->options.source.tasks;
+    int64_t now_ms = tasks_mono_ms(tasks);
+    if (!e) r->outage_end_ms = 0;
+    if (!is_outage(r, e)) return false;
+    if (!r->outage_end_ms) r->outage_end_ms = now_ms + RESTORE_OUTAGE_MAX_MS;
+    if (now_ms >= r->outage_end_ms) return false;
+    log_warn("backup.restore_retrying seconds_left=%" PRId64 " error=\"%s\"",
+             (r->outage_end_ms - now_ms) / 1000, err_text(e));
+    err_free(e);
+    timer_init(&r->retry, step, r);
+    timer_start(tasks, &r->retry, RETRY_MS);
+    return true;
 }
 
 static void report_progress(const struct restore *r, const char *step, int64_t done, int64_t total)
@@ -110,7 +143,7 @@ static void on_store_closed(void *ctx, err_t e)
     const struct restore_options *o = &r->options;
     if (!e) e = write_files(r);
     if (!e)
-        e = store_tier_restore(o->source.fs, o->root, buf_slice(&r->tier_manifest),
+        e = store_tier_restore(o->source.fs, o->root, buf_slice(&r->survey.tier_manifest),
                                random_u64(&r->random), o->takes_over);
     finish(r, e ? e : store_restore_commit(r->target));
 }
@@ -129,11 +162,50 @@ static err_t write_compacted(struct restore *r, struct slice sections)
     return e;
 }
 
+static int64_t first_object_of(const struct backup_point *point, size_t log_file)
+{
+    const int64_t *firsts = (const void *)point->log_files.p;
+    bool exists = log_file < point->log_files.n / sizeof *firsts;
+    return exists ? firsts[log_file] : point->streams[BACKUP_LOG].end;
+}
+
+static err_t write_log(struct restore *r, int64_t number, struct slice bytes)
+{
+    const struct backup_point *point = &r->search.found;
+    while (first_object_of(point, r->log_file + 1) <= number)
+        r->log_file++;
+    err_t e = store_restore_log(r->target, bytes, first_object_of(point, r->log_file),
+                                first_object_of(point, r->log_file + 1));
+    report_progress(r, "commit log", store_restore_position(r->target) - point->log_start,
+                    point->log_end - point->log_start);
+    return e;
+}
+
+/* Returns NULL if the restore goes on without the object. */
+static err_t skip_object(struct restore *r, struct bucket_reply *reply)
+{
+    enum err_code code = err_code(reply->error);
+    if (r->download.stream == BACKUP_STATE) return bucket_take_error(reply);
+    err_t e = store_restore_save(r->target);
+    if (e) return e;
+    if (code == ERR_NOT_AVAILABLE) return bucket_take_error(reply);
+    if (!r->options.skipped_object)
+        return err_new(code, "%s; --skip-gaps continues without it", err_text(reply->error));
+    r->options.skipped_object(r->options.ctx, reply->key,
+                              code == ERR_NOT_FOUND ? "missing"
+                              : code == ERR_CONFIG  ? "no key"
+                                                    : "corrupt");
+    reply->bytes = SLICE("");
+    return NULL;
+}
+
 static err_t take_object(struct download *d, struct bucket_reply *reply)
 {
     struct restore *r = LIST_OWNER(d, struct restore, download);
     const struct backup_range *range = &d->point->streams[d->stream];
-    if (reply->error) return bucket_take_error(reply);
+    err_t e = reply->error ? skip_object(r, reply) : NULL;
+    if (e) return e;
+    r->outage_end_ms = 0;
     if (d->stream == BACKUP_STATE) {
         buf_put_slice(&r->changes, reply->bytes);
         return NULL;
@@ -142,9 +214,7 @@ static err_t take_object(struct download *d, struct bucket_reply *reply)
         report_progress(r, "compacted", d->delivered - range->first, range->end - range->first);
         return err_in(write_compacted(r, reply->bytes), "restore %s", reply->key);
     }
-    r->log_bytes += (int64_t)reply->bytes.n;
-    report_progress(r, "commit log", r->log_bytes, d->point->log_end - d->point->log_start);
-    return err_in(store_restore_log(r->target, reply->bytes), "restore %s", reply->key);
+    return err_in(write_log(r, reply->tag, reply->bytes), "restore %s", reply->key);
 }
 
 static void read_stream(struct download *d, enum backup_stream stream)
@@ -152,23 +222,49 @@ static void read_stream(struct download *d, enum backup_stream stream)
     download_start(d, stream, d->point->streams[stream].first, d->point->streams[stream].end);
 }
 
+static void read_failed_object(void *ctx)
+{
+    struct download *d = &((struct restore *)ctx)->download;
+    download_start(d, d->stream, d->delivered - 1, d->end);
+}
+
 static void begin_store(struct restore *r, err_t e)
 {
+    const struct backup_point *point = &r->search.found;
+    const struct backup_range *range = &point->streams[BACKUP_LOG];
+    struct restored_log log = {r->lineage->id, point->log_start, point->log_end, range->first,
+                               range->end};
+    int64_t next = 0;
     if (!e)
-        e = store_restore_begin(r->target, backup_files_get(&r->files, BACKUP_DESCRIPTION),
-                                r->search.found.log_start);
+        e = store_restore_begin(r->target, backup_files_get(&r->files, BACKUP_DESCRIPTION), log,
+                                point->time_ms, &next);
     if (e) {
         store_restore_close(r->target, e, on_store_closed, r);
-    } else {
-        read_stream(&r->download, BACKUP_LOG);
+        return;
     }
+    if (next > range->first)
+        log_warn("backup.restore_resumed kept_bytes=%" PRId64,
+                 store_restore_position(r->target) - log.start);
+    download_start(&r->download, BACKUP_LOG, next, range->end);
 }
+
+static void read_earlier_state(void *ctx);
 
 static void on_earlier_state(struct earlier_state *earlier, err_t e)
 {
-    begin_store(LIST_OWNER(earlier, struct restore, earlier),
-                err_in(e, "find the point from which to repeat messages for other groups "
-                          "(--repeat-from chooses another)"));
+    struct restore *r = LIST_OWNER(earlier, struct restore, earlier);
+    if (retry_step(r, e, read_earlier_state)) return;
+    begin_store(r, err_in(e, "find the point from which to repeat messages for other groups "
+                             "(--repeat-from chooses another)"));
+}
+
+static void read_earlier_state(void *ctx)
+{
+    struct restore *r = ctx;
+    earlier_state_done(&r->earlier);
+    r->earlier = (struct earlier_state){on_earlier_state, r->download.bucket, &r->options,
+                                        r->lineage, &r->search.found};
+    earlier_state_read(&r->earlier);
 }
 
 static void on_state_read(struct restore *r, err_t e)
@@ -177,21 +273,21 @@ static void on_state_read(struct restore *r, err_t e)
     buf_wipe(&r->changes);
     if (e || !backup_files_get(&r->files, BACKUP_FORWARDERS).n) {
         begin_store(r, e);
-        return;
+    } else {
+        read_earlier_state(r);
     }
-    r->earlier = (struct earlier_state){on_earlier_state, r->download.bucket, &r->options,
-                                        r->lineage, &r->search.found};
-    earlier_state_read(&r->earlier);
 }
 
 static void on_stream_read(struct download *d, err_t e)
 {
     struct restore *r = LIST_OWNER(d, struct restore, download);
+    if (retry_step(r, e, read_failed_object)) return;
     if (d->stream == BACKUP_STATE) {
         on_state_read(r, e);
         return;
     }
-    if (!e && d->stream == BACKUP_LOG) e = store_restore_queues(r->target, d->point->log_end);
+    if (!e && d->stream == BACKUP_LOG)
+        e = store_restore_queues(r->target, r->options.skipped_messages, r->options.ctx);
     if (e || d->stream == BACKUP_COMPACTED) {
         if (!e) report_progress(r, "index", 0, 1);
         store_restore_close(r->target, e, on_store_closed, r);
@@ -200,30 +296,68 @@ static void on_stream_read(struct download *d, err_t e)
     }
 }
 
-static void on_tier_manifest(void *ctx, err_t e, const struct tier_walk *walk)
+/* --- the choice --- */
+
+/* Going back to an earlier point discards messages, so that is left to the operator. */
+static err_t explain_damage(const struct point_survey *s)
 {
-    struct restore *r = ctx;
-    if (e) {
-        finish(r, err_in(e, "read the tier's manifest"));
-        return;
+    struct buf text = BUF_EMPTY;
+    if (s->complete.number) {
+        buf_printf(&text, "the newest %s point is %" PRId64 " s older: add --point %" PRId64,
+                   s->allows_gaps ? "usable" : "complete",
+                   (s->point->time_ms - s->complete.time_ms) / 1000, s->complete.number);
+    } else {
+        buf_printf(&text, "no earlier point is complete");
     }
-    buf_put_slice(&r->tier_manifest, buf_slice(&walk->manifest));
-    read_stream(&r->download, BACKUP_STATE);
+    err_t e = err_new(err_code(s->damage), "%s; %.*s; %s", err_text(s->damage),
+                      SLICE_ARG(buf_slice(&text)),
+                      s->allows_gaps ? "the state and the tier's manifest cannot be skipped"
+                                     : "--skip-gaps leaves out missing messages");
+    buf_done(&text);
+    return e;
 }
 
-/* --- the choice --- */
+static void survey_point(void *ctx);
+
+static void on_surveyed(struct point_survey *survey, err_t e)
+{
+    struct restore *r = LIST_OWNER(survey, struct restore, survey);
+    if (retry_step(r, e, survey_point)) return;
+    if (!e && survey->damage) e = explain_damage(survey);
+    if (e) {
+        finish(r, e);
+    } else {
+        read_stream(&r->download, BACKUP_STATE);
+    }
+}
+
+static void survey_point(void *ctx)
+{
+    struct restore *r = ctx;
+    point_survey_done(&r->survey);
+    r->survey =
+        (struct point_survey){on_surveyed, r->download.bucket, &r->options.source,
+                              r->lineage,  &r->search.found,   r->options.skipped_object != NULL};
+    point_survey_start(&r->survey);
+}
+
+static void continue_search(void *r)
+{
+    point_search_start(&((struct restore *)r)->search);
+}
 
 static void on_point_found(struct point_search *search, err_t e)
 {
     struct restore *r = LIST_OWNER(search, struct restore, search);
-    struct tier_visit *visit;
+    if (retry_step(r, e, continue_search)) return;
     if (!e && !search->found.number)
         e = err_new(ERR_NOT_FOUND, "%s has no such point; --list shows its oldest and newest",
                     search->prefix);
-    if (!e)
-        e = tier_visit_start(&r->options.source, search->found.tier, NULL, on_tier_manifest, r,
-                             &visit);
-    if (e) finish(r, e);
+    if (e) {
+        finish(r, e);
+    } else {
+        survey_point(r);
+    }
 }
 
 /* Invariant BK6. A lineage without a point does not count. */
@@ -262,10 +396,21 @@ static err_t choose_lineage(struct restore *r)
                    source->broker_name, source->cluster);
 }
 
+static void load_catalog(void *ctx)
+{
+    char group[OBJECT_PREFIX_BYTES], prefix[BACKUP_PREFIX_BYTES];
+    struct restore *r = ctx;
+    const struct restore_options *o = &r->options;
+    object_group_prefix(o->source.cluster, o->source.broker_name, group);
+    backup_lineage_prefix(group, o->lineage, prefix);
+    catalog_load(&r->catalog, r->download.bucket, o->lineage ? prefix : group);
+}
+
 static void on_loaded(struct catalog *catalog, err_t e)
 {
     struct restore *r = LIST_OWNER(catalog, struct restore, catalog);
     const struct restore_options *o = &r->options;
+    if (retry_step(r, e, load_catalog)) return;
     if (!e) e = choose_lineage(r);
     if (e) {
         finish(r, e);
@@ -286,7 +431,6 @@ static void on_loaded(struct catalog *catalog, err_t e)
 
 err_t backup_restore(const struct restore_options *options)
 {
-    char group[OBJECT_PREFIX_BYTES], prefix[BACKUP_PREFIX_BYTES];
     const struct backup_source *source = &options->source;
     struct restore *r = must_alloc(sizeof *r);
     *r = (struct restore){*options, .catalog = {on_loaded}};
@@ -305,8 +449,6 @@ err_t backup_restore(const struct restore_options *options)
         return e;
     }
     random_init(&r->random, options->seed);
-    object_group_prefix(source->cluster, source->broker_name, group);
-    backup_lineage_prefix(group, options->lineage, prefix);
-    catalog_load(&r->catalog, r->download.bucket, options->lineage ? prefix : group);
+    load_catalog(r);
     return NULL;
 }

@@ -1,6 +1,8 @@
 #include "backup/backup_fixture.h"
 
+#include "backup/writer_state.h"
 #include "base/cursor.h"
+#include "store/backup.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -209,6 +211,11 @@ static bool interrupt_restore(uint64_t nth_change)
         machine_expect(target, "T", 0, 70);
         EXPECT_TEXT(sim_fs_peek(f->disk, "/store/config/state"), "first");
     }
+    if (e) {
+        EXPECT_OK(machine_restore(target, newest));
+        store_fixture_open(f);
+        machine_expect(target, "T", 0, 70);
+    }
     err_free(e);
     world_end();
     return is_complete;
@@ -220,6 +227,127 @@ TEST(restore, that_is_interrupted_at_any_step_leaves_no_partial_store_that_opens
     while (!interrupt_restore(steps))
         steps++;
     EXPECT(steps > 20);
+}
+
+/* It begins at the first request for its object, or after a number of requests. */
+struct outage {
+    struct machine *machine;
+    int64_t duration_ms;
+    const char *key;
+    int requests, log_reads;
+    int64_t end_ms;
+};
+
+static bool admit_outside_outage(void *ctx, const struct object_call *call)
+{
+    struct outage *o = ctx;
+    int64_t now_ms = o->machine->f->tasks.wall_ms;
+    bool begins = o->key ? strcmp(o->key, call->key) == 0 : --o->requests == 0;
+    if (begins && !o->end_ms) o->end_ms = now_ms + o->duration_ms;
+    o->log_reads += call->method == OBJECT_GET && strstr(call->key, "/log/");
+    return now_ms >= o->end_ms;
+}
+
+static struct machine *machine_with_outage(struct outage *outage)
+{
+    struct machine *m = outage->machine = machine_new();
+    m->link.admits = admit_outside_outage;
+    m->link.ctx = outage;
+    return m;
+}
+
+TEST(restore, outlasts_an_outage_at_any_request_after_the_catalog)
+{
+    struct outage outage = {.end_ms = 1};
+    for (int nth = 4; outage.end_ms; nth++) {
+        back_up(world_begin(1), "T", 130);
+        outage = (struct outage){.duration_ms = 300000, .requests = nth};
+        struct machine *target = machine_with_outage(&outage);
+        EXPECT_OK(machine_restore(target, newest));
+        store_fixture_open(target->f);
+        machine_expect(target, "T", 0, 130);
+        world_end();
+    }
+}
+
+TEST(restore, resumes_towards_a_later_or_an_earlier_point)
+{
+    for (int is_later = 0; is_later < 2; is_later++) {
+        struct machine *m = world_begin(1);
+        m->reserved_ms = INT32_MAX;
+        int64_t early_ms = back_up(m, "T", 10);
+        back_up(m, "T", 10);
+        back_up(m, "T", 10);
+        struct outage outage = {.duration_ms = INT32_MAX, machine_key(m, BACKUP_LOG, 2)};
+        struct machine *target = machine_with_outage(&outage);
+        EXPECT_ERR(machine_restore(target, newest), ERR_NOT_AVAILABLE);
+        sim_fs_cut_power(target->f->disk);
+        sim_fs_restart(target->f->disk);
+        back_up(m, "T", 10);
+        outage = (struct outage){target};
+        EXPECT_OK(
+            machine_restore(target, (struct restore_options){.time_ms = is_later ? 0 : early_ms}));
+        EXPECT_EQ(outage.log_reads, is_later ? 2 : 0);
+        store_fixture_open(target->f);
+        machine_expect(target, "T", 0, is_later ? 40 : 10);
+        world_end();
+    }
+}
+
+enum { GAP_MESSAGES = 200 };
+static bool is_lost[GAP_MESSAGES];
+static int skipped_count;
+
+static void count_skipped(void *m, const char *key, const char *why)
+{
+    EXPECT(m && !fake_bucket_find(test_bucket, key) && strcmp(why, "missing") == 0);
+    skipped_count++;
+}
+
+static void note_lost(void *m, const struct lost_messages *lost)
+{
+    EXPECT(m && lost->first >= 0 && lost->end <= GAP_MESSAGES);
+    for (int64_t offset = lost->first; offset < lost->end; offset++)
+        is_lost[offset] = true;
+}
+
+static void skip_random_objects(uint64_t seed)
+{
+    char body[1001];
+    struct random random;
+    struct machine *m = world_begin(seed);
+    int deleted = 0, lost = 0;
+    random_init(&random, seed);
+    int object_bytes = seed % 2 ? 700 : 9000;
+    machine_start(m);
+    m->writer->object_bytes = (size_t)object_bytes;
+    for (int i = 0; i < 4; i++)
+        back_up(m, "T", GAP_MESSAGES / 4);
+    machine_stop_writer(m);
+    for (size_t i = GAP_MESSAGES * 2; i--;) {
+        const char *key = machine_key(m, BACKUP_LOG, i);
+        if (!key || random_u64(&random) % 8) continue;
+        fake_bucket_delete(test_bucket, key);
+        deleted++;
+    }
+    skipped_count = 0;
+    memset(is_lost, 0, sizeof is_lost);
+    struct machine *result =
+        restored((struct restore_options){.skipped_object = count_skipped, note_lost});
+    for (int offset = 0; offset < GAP_MESSAGES; offset++) {
+        snprintf(body, sizeof body, "%01000d", offset);
+        if (!is_lost[offset]) store_fixture_expect(result->f, "T", 0, offset, body);
+        lost += is_lost[offset];
+    }
+    EXPECT_EQ(skipped_count, deleted);
+    EXPECT(lost <= deleted * (object_bytes / 1000 + 2));
+    world_end();
+}
+
+TEST(restore, with_gaps_has_each_message_that_it_does_not_report)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++)
+        skip_random_objects(seed);
 }
 
 static void expect_named(struct machine *m, const char *key)

@@ -1,7 +1,9 @@
 room(store
   SOURCES
     backup/description.c
+    backup/gaps.c
     backup/restore.c
+    backup/resume.c
     backup/source.c
     dispatch.c
     reconfigure.c

@@ -31,17 +31,44 @@ bool store_each_compacted_queue(struct store *s,
 
 struct store_restore;
 
+/* A range of a backup's log, and the numbers of the objects that hold it. */
+struct restored_log {
+    int64_t lineage;
+    int64_t start, end;
+    int64_t first_object, end_object;
+};
+
+/* The queue offsets [first, end). If `first` is -1, any number of messages before `end` is lost,
+ * perhaps none: the others had left the log. */
+struct lost_messages {
+    struct slice topic;
+    int32_t queue_id;
+    int64_t first, end;
+};
+
+typedef void lost_messages_visitor(void *ctx, const struct lost_messages *lost);
+
 /* Uses `root`, `log_folder` and `progress` of the options, whose texts must stay. Writes nothing.
- * Errors: also EXISTS if one of those directories is not empty, and CONFIG. */
+ * Errors: also EXISTS if one of those directories has other files than those of an interrupted
+ * restore, LOCKED if that one still runs, and CONFIG. */
 err_t store_restore_new(const struct store_options *options, struct fs *fs, struct tasks *tasks,
                         struct store_restore **out) MUST_CHECK;
-/* Marks the store as incomplete. The text of store_describe() must stay. */
+/* Marks the store as incomplete, and keeps what an interrupted restore has of the wanted log. The
+ * text of store_describe() must stay. `time_ms` is not before any record. */
 err_t store_restore_begin(struct store_restore *r, struct slice description,
-                          int64_t log_start) MUST_CHECK;
-/* Appends bytes that lie in one file of the commit log. */
-err_t store_restore_log(struct store_restore *r, struct slice bytes) MUST_CHECK;
-/* Opens the store, and builds its queues. */
-err_t store_restore_queues(struct store_restore *r, int64_t log_end) MUST_CHECK;
+                          struct restored_log wanted, int64_t time_ms,
+                          int64_t *out_next_object) MUST_CHECK;
+/* Appends the next object, which is lost if it is empty. The numbers are those of the objects
+ * that make up its log file. */
+err_t store_restore_log(struct store_restore *r, struct slice bytes, int64_t file_first_object,
+                        int64_t file_end_object) MUST_CHECK;
+/* Returns the log offset that the objects have reached. */
+int64_t store_restore_position(const struct store_restore *r);
+/* Syncs the log, so that a later restore continues here, or in the file with the first gap. */
+err_t store_restore_save(struct store_restore *r) MUST_CHECK;
+/* Opens the store, builds its queues, and reports what was in the lost objects. */
+err_t store_restore_queues(struct store_restore *r, lost_messages_visitor *visit,
+                           void *ctx) MUST_CHECK;
 /* Adds records of one queue to its compaction log, unless their topic was deleted since. They were
  * read when the commit log began at `log_start`. */
 err_t store_restore_compacted(struct store_restore *r, int64_t log_start,

@@ -253,7 +253,7 @@ static err_t refuse_incomplete_restore(const struct store *s)
     err_t e = store_file_exists(s->fs, path, &is_incomplete);
     free(path);
     if (e || !is_incomplete) return e;
-    return err_new(ERR_CORRUPT, "its restore did not finish; empty the directory, and run "
+    return err_new(ERR_CORRUPT, "its restore did not finish; to continue it, run "
                                 "'skylark store restore' again");
 }
 

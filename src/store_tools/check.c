@@ -178,7 +178,7 @@ static void check_restore(struct check *c)
     err_free(e);
     if (is_incomplete)
         report_add(&c->r, DAMAGE, RESTORE_INCOMPLETE_MARK, -1, "does not start",
-                   "a restore did not finish; empty the directory, and restore again");
+                   "a restore did not finish; repeat its command to continue it");
 }
 
 static void check_all(struct check *c)

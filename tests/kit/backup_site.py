@@ -69,3 +69,37 @@ def fill(node: Node) -> None:
 def expect_filled(caller: remoting.Caller) -> None:
     assert remoting.read_queue(caller, "T", 0) == BODIES
     assert caller.call(QUERY_OFFSET, GROUP_QUEUE)[0]["extFields"]["offset"] == "7"
+
+
+def restore_gaps(site: Site, name: str) -> list[bytes]:
+    """Restores a backup that has lost its first message and a later one. Returns the others."""
+    node, lost = site.start("lost"), []
+    for _ in range(2):
+        node.send("T", b"lost")
+        wait_for_point(node.admin)
+        lost.append(max(site.objects.glob("*/*/backup/*/log/*")))
+        for body in BODIES[len(lost) - 1 :: 2]:
+            node.send("T", body)
+        wait_for_point(node.admin)
+    node.process.kill()
+    for path in lost:
+        path.unlink()
+    site.refuses("--skip-gaps", site.store(name))
+    result = json.loads(run(*site.command(site.store(name), "--json", "--skip-gaps")))
+    assert [site.objects / row["object"] for row in result["missingObjects"]] == lost
+    rows = [list(row.values()) for row in result["missingMessages"]]
+    assert rows == [["T", 0, 0, 0], ["T", 0, 101, 101]], rows
+    return BODIES[::2] + BODIES[1::2]
+
+
+def read_past_gaps(caller: remoting.Caller) -> list[bytes]:
+    fields = GROUP_QUEUE | {"maxMsgNums": 32, "sysFlag": remoting.FLAG_SUBSCRIPTION}
+    fields |= {"commitOffset": 0, "suspendTimeoutMillis": 0, "subscription": "*", "subVersion": 1}
+    found: list[bytes] = []
+    offset = "0"
+    while True:
+        header, body = caller.call(remoting.PULL, fields | {"queueOffset": offset})
+        if header["code"] == remoting.NO_NEW_MESSAGE:
+            return found
+        found += [content for _, content in remoting.records(body)]
+        offset = header["extFields"]["nextBeginOffset"]

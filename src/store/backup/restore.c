@@ -4,6 +4,8 @@
 
 #include "codec/stored/record.h"
 #include "store/backup/description.h"
+#include "store/backup/gaps.h"
+#include "store/backup/resume.h"
 #include "store/compaction/compaction_state.h"
 
 #include <inttypes.h>
@@ -11,6 +13,7 @@
 #include <stdlib.h>
 
 enum { INDEX_POLL_MS = 20, FLUSH_INTERVAL_MS = 3600000 };
+enum { SAVE_BYTES = 64 << 20, SAVE_OBJECTS = 256 };
 
 struct store_restore {
     struct store_options options;
@@ -18,8 +21,13 @@ struct store_restore {
     struct tasks *tasks;
     struct log_folders folders;
     struct store_description description;
-    struct file *log_file;
-    int64_t file_start, log_end;
+    struct file *mark, *log_file;
+    struct restored_log wanted, log, saved;
+    int64_t time_ms;
+    int64_t file_start;
+    int64_t known_record; /* The start of this file, or the end of its last gap. */
+    int64_t first_gap;    /* A log offset; -1: there is none. */
+    bool is_in_gap;
     struct store *store;
     struct timer closing;
     err_t error;
@@ -45,24 +53,10 @@ static err_t expect_empty(struct fs *fs, const char *path)
 
 static err_t expect_no_store(const struct store_restore *r)
 {
-    err_t e = expect_empty(r->fs, r->options.root);
+    err_t e = r->mark ? NULL : expect_empty(r->fs, r->options.root);
     for (size_t i = 0; !e && i < r->folders.count; i++)
         e = expect_empty(r->fs, log_folder(&r->folders, i));
     return e;
-}
-
-err_t store_restore_new(const struct store_options *options, struct fs *fs, struct tasks *tasks,
-                        struct store_restore **out)
-{
-    struct store_restore r = {*options, fs, tasks};
-    if (strlen(options->root) > PATH_BYTES / 2)
-        return err_new(ERR_CONFIG, "the store's path is too long");
-    err_t e = log_folders_parse(options->root, options->log_folder, NULL, &r.folders);
-    if (!e) e = expect_no_store(&r);
-    if (e) return e;
-    *out = must_alloc(sizeof r);
-    **out = r;
-    return NULL;
 }
 
 static const char *path_of(const struct store_restore *r, struct slice name,
@@ -70,6 +64,43 @@ static const char *path_of(const struct store_restore *r, struct slice name,
 {
     snprintf(out, PATH_BYTES, "%s/%.*s", r->options.root, SLICE_ARG(name));
     return out;
+}
+
+static err_t open_mark(struct store_restore *r, enum file_mode mode)
+{
+    char path[PATH_BYTES];
+    err_t e = fs_open(r->fs, path_of(r, SLICE(RESTORE_INCOMPLETE_MARK), path), mode, &r->mark);
+    return e ? e : err_in(file_lock(r->mark), "keep other restores out of %s", r->options.root);
+}
+
+/* Only a valid mark shows that the files in the log's folders are those of a restore. */
+static err_t find_earlier_restore(struct store_restore *r)
+{
+    bool is_valid = false;
+    err_t e = open_mark(r, FILE_WRITE);
+    if (err_code(e) == ERR_NOT_FOUND) {
+        err_free(e);
+        return expect_no_store(r);
+    }
+    if (!e) e = resume_read(r->mark, &r->folders, &r->saved, &is_valid);
+    return e || is_valid ? e : expect_no_store(r);
+}
+
+err_t store_restore_new(const struct store_options *options, struct fs *fs, struct tasks *tasks,
+                        struct store_restore **out)
+{
+    struct store_restore r = {*options, fs, tasks, .first_gap = -1};
+    if (strlen(options->root) > PATH_BYTES / 2)
+        return err_new(ERR_CONFIG, "the store's path is too long");
+    err_t e = log_folders_parse(options->root, options->log_folder, NULL, &r.folders);
+    if (!e) e = find_earlier_restore(&r);
+    if (e) {
+        file_close(r.mark);
+        return e;
+    }
+    *out = must_alloc(sizeof r);
+    **out = r;
+    return NULL;
 }
 
 err_t store_restore_file(struct store_restore *r, struct slice name, struct slice text,
@@ -88,14 +119,21 @@ err_t store_restore_file(struct store_restore *r, struct slice name, struct slic
 
 /* --- the log --- */
 
+static const char *log_file_path(const struct store_restore *r, char out[static PATH_BYTES])
+{
+    uint64_t turn = (uint64_t)(r->file_start / r->options.log_file_bytes);
+    segment_path(out, log_folders_choose(&r->folders, turn, 0), r->file_start);
+    return out;
+}
+
+/* Clears what an interrupted restore has written after the log's end. */
 static err_t begin_log_file(struct store_restore *r)
 {
     char path[PATH_BYTES];
-    int64_t size = r->options.log_file_bytes;
-    r->file_start = r->log_end;
-    segment_path(path, log_folders_choose(&r->folders, (uint64_t)(r->log_end / size), 0),
-                 r->log_end);
-    err_t e = fs_open(r->fs, path, FILE_CREATE, &r->log_file);
+    int64_t size = r->options.log_file_bytes, kept = (r->log.end - r->log.start) % size;
+    r->known_record = r->file_start = r->log.end - kept;
+    err_t e = fs_open(r->fs, log_file_path(r, path), kept ? FILE_WRITE : FILE_CREATE, &r->log_file);
+    if (!e && kept) e = file_set_size(r->log_file, kept);
     return e ? e : file_set_size(r->log_file, size);
 }
 
@@ -107,14 +145,42 @@ static err_t end_log_file(struct store_restore *r)
     return e;
 }
 
-err_t store_restore_begin(struct store_restore *r, struct slice description, int64_t log_start)
+static err_t save_mark(struct store_restore *r, struct restored_log log)
+{
+    r->saved = log;
+    return resume_write(r->mark, &r->folders, &log);
+}
+
+/* In one lineage an object's number fixes its bytes, whichever point needs it. */
+static struct restored_log find_kept_log(struct restored_log saved, struct restored_log wanted)
+{
+    bool overlaps = saved.lineage == wanted.lineage && saved.first_object <= wanted.first_object &&
+                    wanted.first_object < saved.end_object;
+    if (overlaps && saved.end_object >= wanted.end_object) return wanted;
+    wanted.end = overlaps ? saved.end : wanted.start;
+    wanted.end_object = overlaps ? saved.end_object : wanted.first_object;
+    return wanted;
+}
+
+static err_t create_mark(struct store_restore *r)
+{
+    err_t e = expect_no_store(r);
+    if (!e) e = fs_make_durable_folder(r->fs, r->options.root);
+    return e ? e : open_mark(r, FILE_CREATE);
+}
+
+err_t store_restore_begin(struct store_restore *r, struct slice description,
+                          struct restored_log wanted, int64_t time_ms, int64_t *out_next_object)
 {
     char path[PATH_BYTES];
-    r->log_end = log_start;
+    r->wanted = wanted;
+    r->time_ms = time_ms;
+    r->log = find_kept_log(r->saved, wanted);
+    *out_next_object = r->log.end_object;
     err_t e = description_decode(description, &r->options, &r->description);
-    if (!e) e = expect_no_store(r);
-    if (!e) e = fs_make_durable_folder(r->fs, r->options.root);
-    if (!e) e = store_restore_file(r, SLICE(RESTORE_INCOMPLETE_MARK), SLICE("\n"), false);
+    if (!e && !r->mark) e = create_mark(r);
+    if (!e) e = save_mark(r, r->log);
+    if (!e) e = resume_clear(r->fs, r->options.root, &r->folders, &r->log);
     if (!e) e = fs_sync_folder(r->fs, r->options.root);
     if (!e) e = fs_make_folder(r->fs, path_of(r, SLICE("config"), path));
     if (!e) e = log_folders_make(&r->folders, r->fs);
@@ -123,15 +189,76 @@ err_t store_restore_begin(struct store_restore *r, struct slice description, int
     return e ? e : begin_log_file(r);
 }
 
-err_t store_restore_log(struct store_restore *r, struct slice bytes)
+int64_t store_restore_position(const struct store_restore *r)
 {
-    int64_t at = r->log_end - r->file_start, left = r->options.log_file_bytes - at;
-    if ((int64_t)bytes.n > left) return err_new(ERR_CORRUPT, "it crosses the end of a log file");
-    err_t e = file_write_at(r->log_file, at, bytes.p, bytes.n);
-    r->log_end += (int64_t)bytes.n;
-    if (e || (int64_t)bytes.n < left) return e;
-    e = end_log_file(r);
-    return e ? e : begin_log_file(r);
+    return r->log.end;
+}
+
+err_t store_restore_save(struct store_restore *r)
+{
+    if (!r->log_file || r->first_gap >= 0 || r->saved.end == r->log.end) return NULL;
+    err_t e = file_sync(r->log_file);
+    if (!e) e = log_folders_sync(&r->folders, r->fs);
+    return e ? e : save_mark(r, r->log);
+}
+
+/* A filler may replace the record before it, so a later restore must get this file again. */
+static err_t begin_gap(struct store_restore *r, int64_t file_first_object)
+{
+    struct restored_log before = r->log;
+    r->is_in_gap = true;
+    if (r->first_gap >= 0) return NULL;
+    r->first_gap = r->log.end;
+    before.end = r->file_start;
+    before.end_object = file_first_object;
+    err_t e = log_folders_sync(&r->folders, r->fs);
+    return e ? e : save_mark(r, before);
+}
+
+static err_t end_gap(struct store_restore *r, int64_t to, int64_t store_ms)
+{
+    char path[PATH_BYTES];
+    struct log_gap gap = {
+        r->file_start, r->file_start + r->options.log_file_bytes, r->known_record, r->log.end, to,
+        store_ms};
+    r->is_in_gap = false;
+    r->known_record = r->log.end = to;
+    return gaps_fill(r->log_file, log_file_path(r, path), gap);
+}
+
+/* No point has the sizes of its objects. After a gap, only a record says where it belongs. */
+static err_t append_bytes(struct store_restore *r, struct slice bytes, int64_t limit)
+{
+    err_t e = NULL;
+    if (r->is_in_gap) {
+        bytes = gaps_find_record(bytes, r->log.end, limit);
+        if (!bytes.n) return NULL;
+        e = end_gap(r, record_log_offset(bytes.p), record_store_ms(bytes.p));
+    }
+    if (!e && (int64_t)bytes.n > limit - r->log.end)
+        e = err_new(ERR_CORRUPT, "it crosses the end of a log file");
+    if (!e) e = file_write_at(r->log_file, r->log.end - r->file_start, bytes.p, bytes.n);
+    r->log.end += (int64_t)bytes.n;
+    return e;
+}
+
+err_t store_restore_log(struct store_restore *r, struct slice bytes, int64_t file_first_object,
+                        int64_t file_end_object)
+{
+    int64_t file_end = r->file_start + r->options.log_file_bytes;
+    int64_t limit = file_end < r->wanted.end ? file_end : r->wanted.end;
+    err_t e = bytes.n ? append_bytes(r, bytes, limit) : begin_gap(r, file_first_object);
+    bool is_last = ++r->log.end_object == file_end_object;
+    if (!e && is_last && r->is_in_gap) e = end_gap(r, limit, r->time_ms);
+    if (!e && is_last && r->log.end != limit)
+        e = err_new(ERR_CORRUPT, "it does not reach the end of its log file");
+    if (!e && r->log.end == file_end) {
+        e = end_log_file(r);
+        if (!e) e = begin_log_file(r);
+    }
+    bool is_due = r->log.end - r->saved.end >= SAVE_BYTES || r->log.end == r->wanted.end ||
+                  r->log.end_object - r->saved.end_object >= SAVE_OBJECTS;
+    return e || !is_due ? e : store_restore_save(r);
 }
 
 /* --- the queues --- */
@@ -161,7 +288,7 @@ static void add_topic(void *topics, struct slice topic)
 }
 
 /* A topic that the description lacks was deleted, although topics-deleted may have forgotten it. */
-static err_t fit_queues(struct store_restore *r)
+static err_t fit_queues(struct store_restore *r, lost_messages_visitor *visit, void *ctx)
 {
     struct map deleted = MAP_EMPTY;
     const struct map_entry *entry;
@@ -171,7 +298,8 @@ static err_t fit_queues(struct store_restore *r)
     store_each_topic(r->store, add_topic, &deleted);
     while (!e && description_next_queue(&queues, &end, &(bool){false})) {
         map_remove(&deleted, end.topic);
-        e = continue_queue(r->store, &end);
+        if (r->first_gap >= 0) e = gaps_report_queue(r->store, &end, r->first_gap, visit, ctx);
+        if (!e) e = continue_queue(r->store, &end);
     }
     for (size_t at = 0; !e && (entry = map_next(&deleted, &at));)
         store_delete_topic(r->store, entry->key);
@@ -185,8 +313,9 @@ static void on_released(void *ctx)
     timer_start(r->tasks, &r->closing, 0);
 }
 
-err_t store_restore_queues(struct store_restore *r, int64_t log_end)
+err_t store_restore_queues(struct store_restore *r, lost_messages_visitor *visit, void *ctx)
 {
+    int64_t log_end = r->wanted.end;
     struct store_options *o = &r->options;
     o->is_restoring = true;
     o->lmq_max = INT32_MAX;
@@ -204,7 +333,7 @@ err_t store_restore_queues(struct store_restore *r, int64_t log_end)
                        "; restore an earlier point",
                        store_log_max(r->store), log_end);
     store_wait_for_disk(r->store, true);
-    return fit_queues(r);
+    return fit_queues(r, visit, ctx);
 }
 
 /* --- compacted topics --- */
@@ -310,6 +439,8 @@ err_t store_restore_commit(struct store_restore *r)
 
 void store_restore_free(struct store_restore *r)
 {
-    if (r) file_close(r->log_file);
+    if (!r) return;
+    file_close(r->log_file);
+    file_close(r->mark);
     free(r);
 }

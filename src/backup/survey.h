@@ -1,0 +1,33 @@
+/* survey.h: finds the objects that a point lacks, and the newest point up to it that lacks none.
+ * It lists the streams, and reads only points and the tier's manifest. Thread: the bucket's loop.
+ */
+#ifndef SKYLARK_BACKUP_SURVEY_H
+#define SKYLARK_BACKUP_SURVEY_H
+
+#include "backup/catalog.h"
+
+/* Embedded in its owner, who sets the first six members, zeroes the rest, and waits for `done`. */
+struct point_survey {
+    void (*done)(struct point_survey *survey, err_t e); /* Takes e. Runs in a later turn. */
+    struct bucket *bucket;
+    const struct backup_source *source;
+    const struct backup_lineage *lineage;
+    const struct backup_point *point;
+    bool allows_gaps; /* A point needs only its state and the tier's manifest. */
+
+    err_t damage;                 /* What `point` lacks; NULL if it is complete. */
+    struct backup_point complete; /* Its number is 0 if there is none. */
+    struct buf tier_manifest;     /* Of `complete`. */
+
+    /* Private. */
+    enum backup_stream stream; /* The one that is listed; then the one that a search is for. */
+    int64_t next;              /* The object that is expected; then the one that is missing. */
+    struct buf holes[BACKUP_STREAMS];
+    struct point_search search;
+};
+
+void point_survey_start(struct point_survey *s);
+/* Releases the results, and zeroes the survey. */
+void point_survey_done(struct point_survey *s);
+
+#endif

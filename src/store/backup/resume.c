@@ -1,0 +1,90 @@
+#include "store/backup/resume.h"
+
+#include "codec/stored/record.h"
+
+#include <stdio.h>
+
+/* It lies in one sector, and never leaves its machine. */
+struct mark {
+    struct restored_log log;
+    uint64_t checksum; /* Also of the log's folders. */
+};
+
+static uint64_t checksum_of(const struct restored_log *log, const struct log_folders *folders)
+{
+    uint64_t sum = record_crc(slice_of(log, sizeof *log));
+    for (size_t i = 0; i < folders->count; i++)
+        sum = sum * 31 + record_crc(slice_text(log_folder(folders, i)));
+    return sum;
+}
+
+err_t resume_read(struct file *mark, const struct log_folders *folders, struct restored_log *out,
+                  bool *out_is_valid)
+{
+    struct mark saved = {0};
+    err_t e = file_read_at(mark, 0, &saved, sizeof saved, &(size_t){0});
+    if (e) return e;
+    *out_is_valid = saved.checksum == checksum_of(&saved.log, folders);
+    *out = *out_is_valid ? saved.log : (struct restored_log){0};
+    return NULL;
+}
+
+err_t resume_write(struct file *mark, const struct log_folders *folders,
+                   const struct restored_log *log)
+{
+    struct mark saved = {*log, checksum_of(log, folders)};
+    err_t e = file_write_at(mark, 0, &saved, sizeof saved);
+    return e ? e : file_sync(mark);
+}
+
+struct clearing {
+    struct fs *fs;
+    const struct restored_log *kept;
+    const char *folder;
+    err_t error;
+};
+
+static void remove_entry(struct clearing *c, const char *name)
+{
+    char path[PATH_BYTES];
+    struct file_info info;
+    snprintf(path, sizeof path, "%s/%s", c->folder, name);
+    if (!c->error) c->error = fs_info(c->fs, path, &info);
+    if (!c->error) c->error = info.folder ? fs_remove_tree(c->fs, path) : fs_remove(c->fs, path);
+}
+
+static void clear_root_entry(void *c, const char *name)
+{
+    static const char *const written[] = {
+        "abort",        "batchconsumequeue",   "checkpoint",    "compaction",    "config",
+        "consumequeue", "epochFileCheckpoint", "index",         "queue-ends",    "queue-journal",
+        RESTORED_MARK,  "sync-failed",         "tier-identity", "tier-manifest", "topics-deleted",
+    };
+    struct slice stem = slice_text(name);
+    if (stem.n > 4 && strcmp(name + stem.n - 4, ".bak") == 0) stem.n -= 4;
+    for (size_t i = 0; i < sizeof written / sizeof *written; i++) {
+        if (slice_eq(stem, slice_text(written[i]))) remove_entry(c, name);
+    }
+}
+
+static void clear_log_entry(void *ctx, const char *name)
+{
+    struct clearing *c = ctx;
+    int64_t start;
+    if (segment_start(name, &start) && (start < c->kept->start || start >= c->kept->end))
+        remove_entry(c, name);
+}
+
+err_t resume_clear(struct fs *fs, const char *root, const struct log_folders *folders,
+                   const struct restored_log *kept)
+{
+    struct clearing c = {fs, kept, root};
+    err_t e = fs_list(fs, root, clear_root_entry, &c);
+    for (size_t i = 0; !e && i < folders->count; i++) {
+        c.folder = log_folder(folders, i);
+        e = fs_list(fs, c.folder, clear_log_entry, &c);
+    }
+    if (!e) return c.error;
+    err_free(c.error);
+    return e;
+}
