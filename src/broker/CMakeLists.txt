@@ -14,6 +14,7 @@ room(broker
     admission/admission.c
     admission/checks.c
     backup/feature.c
+    backup/moved.c
     backup/repeats.c
     backup/status.c
     backup/tables.c

@@ -20,6 +20,8 @@ struct broker_backup {
     struct saver saver; /* Of the next two, which are kept also while the backup is off. */
     struct backup_identity identity;
     struct map repeats; /* The ranges that forwarders must repeat, by name. */
+    struct buf moved;   /* The items of BACKUP_MOVED that are not stored yet. */
+    size_t moved_in_flight;
     struct seal_keys keys;
     struct backup_source source;
     struct backup_tables tables;
@@ -53,6 +55,22 @@ void repeats_start(struct broker *b);
 void repeats_collect(struct broker *b, struct backup_files *out);
 /* Forgets what has been repeated. Pop must have started. */
 void repeats_advance(struct broker *b);
+/* Remembers that a rule was reset, so that a restore repeats what it passed on from there. */
+void repeats_note_reset(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
+                        int64_t queue_offset);
+/* Adds the entry BACKUP_MOVED, which stays until those messages are stored. */
+void repeats_expect_moved(struct map *ranges);
+
+/* --- moved.c --- */
+
+/* A file of the state, with items as in resize/move/item.h. */
+#define BACKUP_MOVED "moved-messages"
+
+void moved_collect(struct broker *b, struct backup_files *out);
+/* Blocks. Errors: IO. */
+err_t moved_load(struct broker *b) MUST_CHECK;
+/* Stores the next of the loaded messages. */
+void moved_store(struct broker *b);
 
 /* --- status.c --- */
 

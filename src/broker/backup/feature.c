@@ -46,6 +46,7 @@ static err_t apply_mark(struct broker_backup *backup, const char *mark)
     struct slice forwarders = find_value(mark, RESTORED_FORWARDERS_KEY);
     if (forwarders.n)
         e = repeats_plan(forwarders, find_value(mark, RESTORED_EARLIER_KEY), &backup->repeats);
+    repeats_expect_moved(&backup->repeats);
     if (!e) backup->identity = restored;
     return e;
 }
@@ -146,6 +147,7 @@ static err_t open_backup(struct broker *b)
     err_t e = saved_table_open(&backup->saver, &format, backup, b->config_directory, b->options.fs,
                                b->tasks, NULL);
     if (!e) e = adopt_restored_identity(b);
+    if (!e) e = moved_load(b);
     if (!e) e = follow_fork(b);
     if (!e) replicated_attach(b, &backup->saver);
     return e;
@@ -196,11 +198,13 @@ static err_t close_backup(struct broker *b, bool offsets_saved)
     seal_keys_wipe(&backup->keys);
     err_t e = saver_done(&backup->saver);
     repeats_clear(&backup->repeats);
+    buf_done(&backup->moved);
     return e;
 }
 
 static void on_tick(struct broker *b)
 {
+    moved_store(b);
     if (pop_has_started(feature_pop(b))) repeats_advance(b);
 }
 
@@ -217,5 +221,6 @@ const struct feature backup_feature = {
     .stop = stop_backup,
     .close = close_backup,
     .tick = on_tick,
+    .offset_reset = repeats_note_reset,
     .topic_deleted = on_topic_deleted,
 };

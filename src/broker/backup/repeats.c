@@ -7,15 +7,20 @@
 #include "base/log.h"
 #include "broker/forwarding.h"
 #include "codec/body/bean.h"
+#include "codec/body/body_bridges.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* What one forwarder has yet to pass on. */
+enum { HOUR_MS = 3600000 };
+
+/* What one forwarder has yet to pass on. With `until` 0, it only remembers a reset. */
 struct range {
     struct slice name;
     int64_t from, until;
     bool from_start; /* Also all before `from`. */
+    /* When the forwarder was last moved, or 0, and the lowest position that it was moved to. */
+    int64_t reset_ms, reset_to;
 };
 
 struct range_list {
@@ -26,6 +31,8 @@ static const struct bean_field range_fields[] = {
     {"from", offsetof(struct range, from), &bean_i64},
     {"fromStart", offsetof(struct range, from_start), &bean_bool},
     {"name", offsetof(struct range, name), &bean_text},
+    {"resetMs", offsetof(struct range, reset_ms), &bean_i64},
+    {"resetTo", offsetof(struct range, reset_to), &bean_i64},
     {"until", offsetof(struct range, until), &bean_i64},
 };
 static const struct bean range_bean = BEAN(struct range, range_fields, NULL);
@@ -76,7 +83,7 @@ err_t repeats_decode(struct slice text, struct map *ranges)
     repeats_clear(ranges);
     for (size_t i = 0; !e && i < list.ranges.count; i++) {
         struct range range = list.ranges.items[i];
-        if (range.name.n && range.from >= 0) {
+        if (range.name.n && range.from >= 0 && range.reset_to >= 0) {
             put_range(ranges, range);
         } else {
             e = err_new(ERR_CORRUPT, "a forwarder has no name, or a negative position");
@@ -97,9 +104,16 @@ err_t repeats_plan(struct slice restored, struct slice earlier, struct map *rang
         const struct range *old = map_get(&before, range->name);
         range->from_start = !old;
         if (old) range->from = lower(range->from, old->from);
+        if (range->reset_ms && (!old || old->reset_ms != range->reset_ms))
+            range->from = lower(range->from, range->reset_to);
     }
     repeats_clear(&before);
     return e;
+}
+
+void repeats_expect_moved(struct map *ranges)
+{
+    put_range(ranges, (struct range){SLICE(BACKUP_MOVED), .until = 1});
 }
 
 /* --- the forwarders --- */
@@ -125,11 +139,45 @@ static void add_backlog(void *ranges, const struct forwarding *reader)
     buf_done(&name);
 }
 
+/* Two points show only where a forwarder was at their times, not how far back it went between. */
+static void note_reset(struct broker *b, struct slice name, int64_t position)
+{
+    struct broker_backup *backup = feature_backup(b);
+    if (!map_get(&backup->repeats, name)) put_range(&backup->repeats, (struct range){name});
+    struct range *range = map_get(&backup->repeats, name);
+    range->reset_to = range->reset_ms ? lower(range->reset_to, position) : position;
+    range->reset_ms = tasks_wall_ms(b->tasks);
+    saver_mark(&backup->saver);
+}
+
+void repeats_note_reset(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
+                        int64_t queue_offset)
+{
+    struct buf name = BUF_EMPTY;
+    struct forwarding reader = {{.topic = topic, .group = group, .queue_id = queue_id}};
+    if (!feature_backup(b)->writer || !slice_starts(group, SLICE(BRIDGE_RULE_GROUP_PREFIX))) return;
+    if (queue_offset >= 0) note_reset(b, name_of(&reader, &name), queue_offset);
+    buf_done(&name);
+}
+
+static void copy_resets(const struct map *repeats, struct map *backlogs)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(repeats, &at));) {
+        const struct range *range = entry->value;
+        struct range *backlog = map_get(backlogs, range->name);
+        if (!backlog) continue;
+        backlog->reset_ms = range->reset_ms;
+        backlog->reset_to = range->reset_to;
+    }
+}
+
 void repeats_collect(struct broker *b, struct backup_files *out)
 {
     struct map backlogs = MAP_EMPTY;
     struct buf text = BUF_EMPTY;
     each_forwarding(b, add_backlog, &backlogs);
+    copy_resets(&feature_backup(b)->repeats, &backlogs);
     repeats_encode(&backlogs, &text);
     backup_files_set(out, BACKUP_FORWARDERS, buf_slice(&text));
     buf_done(&text);
@@ -148,6 +196,7 @@ static void rewind_reader(void *b, const struct forwarding *reader)
     if (from >= range->until) return;
     log_info("backup.repeating forwarder=\"%.*s\" from=%" PRId64 " until=%" PRId64,
              SLICE_ARG(range->name), from, range->until);
+    if (from >= 0) note_reset(b, range->name, from);
     reader->rewind(b, &reader->queue, from);
 }
 
@@ -156,26 +205,45 @@ void repeats_start(struct broker *b)
     if (feature_backup(b)->repeats.count) each_forwarding(b, rewind_reader, b);
 }
 
+static bool is_repeating(const struct map *ranges)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(ranges, &at));) {
+        if (((const struct range *)entry->value)->until) return true;
+    }
+    return false;
+}
+
+/* Returns whether the range has changed. `now` is the forwarder's backlog, or NULL. */
+static bool advance_range(struct range *range, const struct range *now)
+{
+    bool is_done = !now || now->from >= lower(range->until, now->until);
+    bool has_changed = is_done || range->from_start || range->from != now->from;
+    range->from_start = false;
+    range->from = is_done ? 0 : now->from;
+    if (is_done) range->until = 0;
+    return has_changed;
+}
+
 void repeats_advance(struct broker *b)
 {
     struct broker_backup *backup = feature_backup(b);
     struct map backlogs = MAP_EMPTY;
     const struct map_entry *entry;
-    bool has_changed = false;
-    if (!backup->repeats.count) return;
-    each_forwarding(b, add_backlog, &backlogs);
+    int64_t kept_ms = ((int64_t)b->cfg->store.backup_reserved_hours + 1) * HOUR_MS;
+    bool was_repeating = is_repeating(&backup->repeats), has_changed = false;
+    if (was_repeating) each_forwarding(b, add_backlog, &backlogs);
+    if (backup->moved.n || backup->moved_in_flight) repeats_expect_moved(&backlogs);
     for (size_t at = 0; (entry = map_next(&backup->repeats, &at));) {
         struct range *range = entry->value;
-        const struct range *now = map_get(&backlogs, range->name);
-        bool is_done = !now || now->from >= lower(range->until, now->until);
-        has_changed |= is_done || range->from_start || range->from != now->from;
-        if (is_done) {
-            free(map_remove(&backup->repeats, range->name));
-        } else {
-            *range = (struct range){range->name, now->from, range->until};
-        }
+        if (range->until) has_changed |= advance_range(range, map_get(&backlogs, range->name));
+        if (range->until ||
+            (range->reset_ms && range->reset_ms > tasks_wall_ms(b->tasks) - kept_ms))
+            continue;
+        free(map_remove(&backup->repeats, range->name));
+        has_changed = true;
     }
     repeats_clear(&backlogs);
     if (has_changed) saver_mark(&backup->saver);
-    if (!backup->repeats.count) log_info("backup.repeated");
+    if (was_repeating && !is_repeating(&backup->repeats)) log_info("backup.repeated");
 }

@@ -56,9 +56,11 @@ static void remove_entry(struct clearing *c, const char *name)
 static void clear_root_entry(void *c, const char *name)
 {
     static const char *const written[] = {
-        "abort",        "batchconsumequeue",   "checkpoint",    "compaction",    "config",
-        "consumequeue", "epochFileCheckpoint", "index",         "queue-ends",    "queue-journal",
-        RESTORED_MARK,  "sync-failed",         "tier-identity", "tier-manifest", "topics-deleted",
+        "abort",          "batchconsumequeue", "checkpoint",    "compaction",
+        "config",         "consumequeue",      "copy",          "epochFileCheckpoint",
+        "index",          "moved-messages",    "queue-ends",    "queue-journal",
+        RESTORED_MARK,    "sync-failed",       "tier-identity", "tier-manifest",
+        "topics-deleted",
     };
     struct slice stem = slice_text(name);
     if (stem.n > 4 && strcmp(name + stem.n - 4, ".bak") == 0) stem.n -= 4;

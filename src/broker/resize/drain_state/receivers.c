@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-enum { LIMITED_WAIT_MS = 30000 };
+enum { LIMITED_WAIT_MS = 30000, KEPT_BYTES_MAX = 16 << 20 };
 
 struct receivers {
     bool is_on;
@@ -32,6 +32,9 @@ struct receiver {
     int64_t checked_move;          /* the last one before the running check */
     int64_t check_ms;              /* by the receiver's clock; 0: no check is running */
     int64_t deadline_ms;           /* monotonic; see may_wait_forever() */
+    int64_t overdue_move;          /* The backup no longer waits for the moves up to this one. */
+    struct buf items;              /* of the moves that it may lack */
+    size_t checked_bytes;
     bool is_asking;
     err_t problem;
     char name[];
@@ -41,6 +44,7 @@ static void receiver_free(void *value)
 {
     struct receiver *r = value;
     err_free(r->problem);
+    buf_done(&r->items);
     free(r);
 }
 
@@ -61,6 +65,9 @@ static void end_check(struct receiver *r)
 {
     r->first_move = r->checked_move + 1;
     r->check_ms = 0;
+    r->items.n -= r->checked_bytes;
+    if (r->items.n) memmove(r->items.p, r->items.p + r->checked_bytes, r->items.n);
+    r->checked_bytes = 0;
 }
 
 static err_t follow_report(struct receiver *r, const struct backup_report *report)
@@ -105,13 +112,17 @@ static bool poll_receiver(struct receiver *r)
     int64_t now_ms = tasks_mono_ms(b->tasks);
     if (r->first_move > r->last_move || drain_state_of(b, name) >= DRAIN_DRAINED) return false;
     if (!r->deadline_ms || may_wait_forever(b, name)) r->deadline_ms = now_ms + LIMITED_WAIT_MS;
-    if (now_ms > r->deadline_ms) {
+    if (now_ms > r->deadline_ms && r->overdue_move < r->last_move) {
         log_warn("drain.not_backed_up broker=\"%s\" text=\"that group's backup may lack what a "
                  "drain moved there; this group's backup no longer waits for it\"",
                  r->name);
-        return false;
+        if (!r->items.n) return false;
+        r->overdue_move = r->last_move;
     }
-    if (!r->check_ms) r->checked_move = r->last_move;
+    if (!r->check_ms) {
+        r->checked_move = r->last_move;
+        r->checked_bytes = r->items.n;
+    }
     r->is_asking = true;
     broker_ask_sibling(
         b, name,
@@ -147,7 +158,23 @@ void receivers_note_move(struct broker *b, struct slice name)
         map_put(&all->awaited, name, r);
         timer_start(b->tasks, &all->poll, 0);
     }
+    if (r->overdue_move == r->last_move) r->deadline_ms = 0;
     r->last_move = ++all->last_move;
+}
+
+void receivers_keep_items(struct broker *b, struct slice name, struct slice items)
+{
+    struct receiver *r = map_get(&feature_receivers(b)->awaited, name);
+    if (r && r->items.n + items.n <= KEPT_BYTES_MAX) buf_put_slice(&r->items, items);
+}
+
+void receivers_copy_overdue(const struct broker *b, struct buf *out)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&feature_receivers(b)->awaited, &at));) {
+        const struct receiver *r = entry->value;
+        if (r->first_move <= r->overdue_move) buf_put_slice(out, buf_slice(&r->items));
+    }
 }
 
 static void assume_move(void *b, struct slice name)
@@ -165,7 +192,8 @@ bool receivers_have_backed_up(const struct broker *b, int64_t move)
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&feature_receivers(b)->awaited, &at));) {
         const struct receiver *r = entry->value;
-        if (r->first_move <= move) return false;
+        if (r->first_move <= move && r->overdue_move < move && r->overdue_move < r->last_move)
+            return false;
     }
     return true;
 }
@@ -175,7 +203,7 @@ const char *receivers_problem(const struct broker *b)
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&feature_receivers(b)->awaited, &at));) {
         const struct receiver *r = entry->value;
-        if (r->problem) return err_text(r->problem);
+        if (r->problem && r->overdue_move < r->last_move) return err_text(r->problem);
     }
     return NULL;
 }

@@ -3,7 +3,7 @@
 #ifndef SKYLARK_BROKER_DRAIN_STATE_RECEIVERS_H
 #define SKYLARK_BROKER_DRAIN_STATE_RECEIVERS_H
 
-#include "base/slice.h"
+#include "base/buf.h"
 
 struct broker;
 struct drain_blockers;
@@ -13,6 +13,12 @@ void receivers_start(struct broker *b);
 
 /* Notes that the named group has stored something. Call it before this group gives that up. */
 void receivers_note_move(struct broker *b, struct slice name);
+
+/* Keeps the items of the move that was just noted, up to 16 MiB for each receiver. */
+void receivers_keep_items(struct broker *b, struct slice name, struct slice items);
+
+/* Appends the kept items for which the backup no longer waits. */
+void receivers_copy_overdue(const struct broker *b, struct buf *out);
 
 /* Returns the number of the last move, or 0. */
 int64_t receivers_last_move(const struct broker *b);

@@ -186,6 +186,8 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         move_batch_note_problem(batch, err_in(e, "move to %.*s", SLICE_ARG(target)));
     } else {
         receivers_note_move(batch->broker, target);
+        if (batch->may_return_parts)
+            receivers_keep_items(batch->broker, target, buf_slice(&part->body));
     }
     count_answer(batch);
 }
