@@ -162,7 +162,7 @@ const struct line world_broker[] = {
                              "{'kind':'mirror','name':'r','spec':{},'status':{'state':'running'}},{'kind':'webhook','name':'r','spec':{},'status':{'state':'running'}}]}"},
     {REQUEST_GET_MQTT_STATE, 0, "{'state':'running','sessionBroker':'a','service':{'gateways':1,'clients':77}," /* All views in one. */
                                 "'rows':[{'clientId':'c','topic':'t/1'}],'message':'Client c sleeps.','session':{'queued':88}}"},
-    {REQUEST_GET_BACKUP_STATUS, 0, "{'on':true,'lineage':'00ab','restorableMs':1796042445070,'verification':{'startMs':1,'finished':true,'objects':4711}}"},
+    {REQUEST_GET_BACKUP_STATUS, 0, "{'on':true,'lineage':'00ab','restorableMs':1796042445070,'checkedMs':1796042440000,'verification':{'startMs':1,'finished':true,'objects':4711}}"},
     {REQUEST_VERIFY_BACKUP, 0, "{'on':true}"},
     {REQUEST_GET_CONNECTIONS, 0, "{'connections':[{'id':'c1','address':'10.0.1.1:7','user':'ann'}]}"},
     {REQUEST_CLOSE_CONNECTION, 0, ""},

@@ -1,5 +1,6 @@
 room(backup
   SOURCES
+    audit.c
     bucket.c
     capture.c
     catalog.c
@@ -9,6 +10,7 @@ room(backup
     expiry.c
     files.c
     format.c
+    health.c
     join.c
     list.c
     restore.c
@@ -18,6 +20,7 @@ room(backup
     writer.c
   TESTS
     backup_fixture.c
+    health_test.c
     restore_test.c
     writer_test.c
     ../store/store_fixture.c

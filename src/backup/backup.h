@@ -84,6 +84,8 @@ struct verify_report {
     int64_t problem_count;
     char *problems[VERIFY_PROBLEMS_MAX]; /* The first ones; each names its object. */
     bool is_newest_damaged;              /* The newest point needs a bad object of the backup. */
+    int64_t lineage;
+    int64_t corrupt_end[BACKUP_POINTS + 1]; /* After the last corrupt object of a stream, or 0. */
 };
 
 struct backup_verifier;

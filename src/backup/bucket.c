@@ -128,6 +128,9 @@ static void run_cipher(struct work *work)
         struct slice body = t->request.body.bytes;
         if (t->request.is_mapped) t->work_error = fs_fetch(t->bucket->fs, body.p, body.n, 0);
         if (!t->work_error) seal_block(sealer, 0, &body, 1, &t->sealed);
+    } else if (t->request.open) {
+        t->work_error = t->request.open(&t->bucket->keys, t->call.key, result);
+        t->opened = buf_slice(result);
     } else if (seal_is_encrypted(buf_slice(result))) {
         t->work_error = seal_open(sealer, 0, result->p, result->n, &t->opened);
     } else {
@@ -189,6 +192,7 @@ void bucket_start(struct bucket *bucket, const struct bucket_request *request)
     t->bucket = bucket;
     t->request = *request;
     t->call.method = request->method;
+    t->call.size = request->size;
     t->call.if_absent = request->if_absent;
     t->call.lists_folders = request->lists_folders;
     t->call.after = t->after = request->after ? must_strdup(request->after) : NULL;

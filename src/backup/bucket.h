@@ -33,6 +33,10 @@ struct bucket_request {
     /* Runs in a later turn. It may cancel or close the bucket. */
     void (*done)(void *ctx, struct bucket_reply *reply);
     void *ctx;
+    /* A GET of anything but a whole object of the backup: */
+    int64_t size; /* Only so many bytes; 0 means all. */
+    /* Checks the bytes on a worker, and may replace them. */
+    err_t (*open)(const struct seal_keys *keys, const char *key, struct buf *object);
 };
 
 /* `attempts` limits the tries of each request; 0 means no limit. Errors: CONFIG. */

@@ -147,7 +147,7 @@ static bool complete_point(struct backup_writer *w)
     struct session *s = &w->session;
     struct backup_point *next = &s->next;
     const struct backup_point *oldest = &s->expiry.oldest;
-    bool expires = oldest->number > next->oldest && !w->is_expiry_paused;
+    bool expires = oldest->number > next->oldest && !w->is_expiry_paused && !health_is_auditing(w);
     if (!s->has_news && !expires) return false;
     struct backup_range *log = &next->streams[BACKUP_LOG];
     log->first = log->end = s->next_object[BACKUP_LOG];

@@ -26,6 +26,20 @@ static void search_lineage(struct earlier_state *s, const struct backup_lineage 
 
 /* --- this group's earlier point --- */
 
+/* Damage to an older point must not prevent the restore of an intact one. Without their earlier
+ * positions, the forwarders repeat all that the store has. Takes e. */
+static void end_own_point(struct earlier_state *s, err_t e)
+{
+    if (e && err_code(e) != ERR_NOT_AVAILABLE && !s->options->repeat_from_ms) {
+        log_warn("backup.repeats_everything error=\"%s\" text=\"all stored messages for other "
+                 "groups are repeated; see --repeat-from\"",
+                 err_text(e));
+        err_free(e);
+        e = NULL;
+    }
+    s->done(s, e);
+}
+
 static err_t take_changes(struct download *d, struct bucket_reply *reply)
 {
     struct earlier_state *s = LIST_OWNER(d, struct earlier_state, download);
@@ -41,7 +55,7 @@ static void on_state_read(struct download *d, err_t e)
     if (!e) buf_put_slice(&s->forwarders, backup_files_get(&files, BACKUP_FORWARDERS));
     backup_files_done(&files);
     buf_wipe(&s->changes);
-    s->done(s, e);
+    end_own_point(s, e);
 }
 
 static void on_own_point(struct point_search *search, err_t e)
@@ -50,7 +64,7 @@ static void on_own_point(struct point_search *search, err_t e)
     const struct backup_range *range = &search->found.streams[BACKUP_STATE];
     if (!e && !search->found.number) e = err_new(ERR_NOT_FOUND, "no such point is readable");
     if (e) {
-        s->done(s, e);
+        end_own_point(s, e);
         return;
     }
     s->download =

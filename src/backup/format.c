@@ -50,6 +50,12 @@ const struct backup_run *backup_point_run(const struct backup_point *point)
     return run_at(point, run_count(point) - 1);
 }
 
+struct backup_range backup_point_range(const struct backup_point *point, enum backup_stream stream)
+{
+    if (stream != BACKUP_POINTS) return point->streams[stream];
+    return (struct backup_range){point->oldest, point->number, point->number + 1};
+}
+
 static bool has_kept_object(const struct backup_point *point, size_t i)
 {
     for (int s = 0; s < BACKUP_STREAMS; s++) {

@@ -65,6 +65,8 @@ void backup_point_encode(const struct backup_point *point, struct buf *out);
 err_t backup_point_decode(struct slice bytes, struct backup_point *out) MUST_CHECK;
 /* Returns the run that wrote the point. */
 const struct backup_run *backup_point_run(const struct backup_point *point);
+/* Returns the range of a stream, or that of the points. */
+struct backup_range backup_point_range(const struct backup_point *point, enum backup_stream stream);
 /* Forgets the earlier runs of which no object is kept. */
 void backup_point_prune_runs(struct backup_point *point);
 

@@ -8,6 +8,8 @@
 
 /* A deposed leader stops long before so many tries. One that still leads is of another group. */
 enum { OUTRANKED_JOINS_MAX = 30 };
+/* For about a minute, a restart with the forgotten key continues the lineage. */
+enum { KEYLESS_JOINS_MAX = 25 };
 
 enum relation {
     LOG_COLD, /* Ask again later. */
@@ -84,7 +86,7 @@ static void begin_run(struct backup_writer *w, const struct backup_point *newest
     err_free(w->join_error);
     w->join_error = NULL;
     w->was_overtaken = false;
-    w->outranked_joins = 0;
+    w->outranked_joins = w->keyless_joins = 0;
 }
 
 static void begin_lineage(struct backup_writer *w, bool is_copy)
@@ -159,7 +161,9 @@ static void join_point(struct backup_writer *w, const struct backup_point *newes
 
 static void join_own_lineage(struct backup_writer *w, const struct backup_lineage *lineage)
 {
-    if (err_code(lineage->error) == ERR_CORRUPT) {
+    bool is_key_lost =
+        err_code(lineage->error) == ERR_CONFIG && ++w->keyless_joins >= KEYLESS_JOINS_MAX;
+    if (is_key_lost || err_code(lineage->error) == ERR_CORRUPT) {
         leave_lineage(w, w->options.identity->is_copy, err_text(lineage->error));
     } else if (lineage->error) {
         writer_fail(w, err_new(err_code(lineage->error), "%s", err_text(lineage->error)));

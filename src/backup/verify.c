@@ -76,12 +76,6 @@ static void visit_tier(struct backup_verifier *v, const struct buf *verified)
     if (e) finish(v, e);
 }
 
-static struct backup_range range_of(const struct backup_point *point, enum backup_stream stream)
-{
-    if (stream != BACKUP_POINTS) return point->streams[stream];
-    return (struct backup_range){point->oldest, point->number, point->number + 1};
-}
-
 static err_t check_object(struct download *d, struct bucket_reply *reply)
 {
     struct backup_verifier *v = LIST_OWNER(d, struct backup_verifier, download);
@@ -91,8 +85,9 @@ static err_t check_object(struct download *d, struct bucket_reply *reply)
     if (point.tier.lineage) add_position(&v->positions, point.tier);
     backup_point_done(&point);
     if (err_code(e) == ERR_NOT_AVAILABLE) return e;
-    bool is_of_newest = reply->tag >= range_of(d->point, d->stream).first;
+    bool is_of_newest = reply->tag >= backup_point_range(d->point, d->stream).first;
     v->report.is_newest_damaged |= e && is_of_newest;
+    if (err_code(e) == ERR_CORRUPT) v->report.corrupt_end[d->stream] = reply->tag + 1;
     v->report.objects++;
     v->report.bytes += (int64_t)reply->memory.n;
     if (is_of_newest && d->stream == BACKUP_LOG) v->log_bytes += (int64_t)reply->bytes.n;
@@ -102,7 +97,7 @@ static err_t check_object(struct download *d, struct bucket_reply *reply)
 
 static void read_stream(struct download *d, enum backup_stream stream)
 {
-    struct backup_range range = range_of(d->point, stream);
+    struct backup_range range = backup_point_range(d->point, stream);
     download_start(d, stream, range.kept, range.end);
 }
 
@@ -135,8 +130,8 @@ static void on_loaded(struct catalog *catalog, err_t e)
         return;
     }
     for (enum backup_stream s = 0; s <= BACKUP_POINTS; s++)
-        v->report.total_objects +=
-            range_of(&lineage->newest, s).end - range_of(&lineage->newest, s).kept;
+        v->report.total_objects += backup_point_range(&lineage->newest, s).end -
+                                   backup_point_range(&lineage->newest, s).kept;
     v->download.prefix = lineage->prefix;
     v->download.point = &lineage->newest;
     read_stream(&v->download, BACKUP_LOG);
@@ -150,7 +145,7 @@ err_t backup_verifier_start(const struct backup_source *source, int64_t lineage,
     err_t e = bucket_open(source, READER_ATTEMPTS, &bucket);
     if (e) return e;
     struct backup_verifier *v = must_alloc(sizeof *v);
-    *v = (struct backup_verifier){*source, done, ctx, {on_loaded}};
+    *v = (struct backup_verifier){*source, done, ctx, {on_loaded}, .report.lineage = lineage};
     v->download = (struct download){bucket, .take = check_object, .done = on_stream_read};
     object_group_prefix(source->cluster, source->broker_name, group);
     backup_lineage_prefix(group, lineage, prefix);

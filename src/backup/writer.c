@@ -60,6 +60,7 @@ void writer_restart(struct backup_writer *w)
     buf_done(&s->changes);
     compacted_done(&s->compacted);
     expiry_done(&s->expiry);
+    audit_done(&s->audit);
     *s = (struct session){0};
     w->join_due_ms = tasks_mono_ms(w->tasks) + BACKUP_INTERVAL_MS;
 }
@@ -79,12 +80,22 @@ static void give_way(struct backup_writer *w)
     writer_restart(w);
 }
 
+/* A young lineage keeps all of the tier, which the points of its predecessor may need. */
+static void pin_tier(struct backup_writer *w)
+{
+    const struct backup_point *newest = &w->session.newest;
+    int64_t age_ms = tasks_wall_ms(w->tasks) - newest->oldest_ms;
+    bool is_young = newest->oldest == 1 && age_ms < w->options.host->reserved_ms(w->options.ctx);
+    store_tier_pin(w->store, is_young ? (struct tier_position){0} : newest->oldest_tier);
+}
+
 static void note_commit(struct backup_writer *w)
 {
     struct session *s = &w->session;
     if (!s->has_committed)
         log_info("backup.current prefix=%s point=%" PRId64 " log_end=%" PRId64, s->prefix,
                  s->next.number, s->next.log_end);
+    bool has_new_tier = s->next.tier.lineage != s->newest.tier.lineage;
     s->expiry.wants_sweep |= s->next.oldest != s->newest.oldest;
     backup_point_copy(&s->newest, &s->next);
     s->has_committed = true;
@@ -92,7 +103,10 @@ static void note_commit(struct backup_writer *w)
     w->must_renew = false;
     w->restorable_ms = s->captured_ms;
     store_keep_log(w->store, KEEPER_BACKUP, s->newest.last_record);
-    store_tier_pin(w->store, s->newest.oldest_tier);
+    pin_tier(w);
+    /* A new lineage of the tier may no longer need what is damaged. */
+    if (has_new_tier && !w->health.found.first_intact) w->health.wants_audit = true;
+    if (!s->audits) health_start(w);
 }
 
 /* The point that exists is this writer's own if the reply to an earlier attempt was lost. */
@@ -139,13 +153,20 @@ static void on_checked(void *ctx, struct bucket_reply *reply)
 {
     struct backup_writer *w = ctx;
     struct session *s = &w->session;
-    if (bucket_newest_point(reply->bytes) != s->newest.number) {
+    int64_t listed = bucket_newest_point(reply->bytes);
+    bool is_lost = s->has_committed && listed < s->newest.number;
+    if (listed != s->newest.number && !is_lost) {
         give_way(w);
         return;
     }
     s->phase = PHASE_IDLE;
     s->check_due_ms = tasks_mono_ms(w->tasks) + BACKUP_CHECK_MS;
-    if (s->has_committed) expiry_start(w);
+    w->health.wants_audit |= is_lost;
+    if (s->has_committed) {
+        pin_tier(w);
+        health_start(w);
+        if (!is_lost) expiry_start(w);
+    }
     writer_step(w);
 }
 
@@ -246,6 +267,7 @@ void backup_writer_free(struct backup_writer *w)
     store_fetch_cancel(&w->fetch);
     bucket_close(w->bucket);
     capture_done(w);
+    health_done(&w->health);
     err_free(w->join_error);
     free(w);
 }
@@ -262,7 +284,7 @@ struct backup_status backup_writer_status(const struct backup_writer *w)
     if (!problem) problem = refusal;
     if (!problem && store_tier_status(w->store).is_blind)
         problem = store_tier_status(w->store).error;
-    return (struct backup_status){
+    struct backup_status status = {
         .restorable_ms = s->has_committed ? restorable_ms : 0,
         .oldest_ms = s->newest.oldest_ms,
         .point = s->newest.number,
@@ -271,6 +293,8 @@ struct backup_status backup_writer_status(const struct backup_writer *w)
         .problem = problem,
         .objects = bucket_objects(w->bucket),
     };
+    health_describe(w, &status);
+    return status;
 }
 
 void backup_writer_pause_expiry(struct backup_writer *w, bool is_paused)

@@ -9,6 +9,8 @@ enum {
     BACKUP_INTERVAL_MS = 2000, /* Between two points. */
     BACKUP_CHECK_MS = 30000,   /* Between two checks that no other writer has taken over. */
     BACKUP_RESERVED_MIN_MS = 60000,
+    BACKUP_AUDIT_MIN_MS = 60000, /* The pause after an audit, which grows with its requests. */
+    BACKUP_AUDIT_MS_PER_REQUEST = 5000,
 };
 
 /* What the writer needs from the broker. Each function gets `ctx`. */
@@ -49,6 +51,13 @@ struct backup_status {
     int64_t pending_bytes;
     const char *problem; /* NULL if there is none. Valid in this turn. */
     const struct object_store *objects;
+    int64_t repairs;
+
+    /* Of the last audit. */
+    int64_t checked_ms; /* Its start; 0: there was none. */
+    uint32_t keys;      /* A bit for each needed key, by its place in the key file. */
+    int64_t damaged_objects;
+    const char *damage; /* It names one of them, or is NULL. Valid in this turn. */
 };
 
 struct backup_writer;
@@ -63,6 +72,10 @@ struct backup_status backup_writer_status(const struct backup_writer *w);
 void backup_writer_topic_deleted(struct backup_writer *w, struct slice topic);
 /* While it is paused, no point expires. */
 void backup_writer_pause_expiry(struct backup_writer *w, bool is_paused);
+/* Lets the next audit begin without its pause. */
+void backup_writer_audit_soon(struct backup_writer *w);
+/* Takes over what a finished verification has found, and repairs the newest point. */
+void backup_writer_note_verified(struct backup_writer *w, const struct verify_report *report);
 /* Uploads everything again, because an object is damaged. */
 void backup_writer_renew(struct backup_writer *w);
 

@@ -2,6 +2,7 @@
 #ifndef SKYLARK_BACKUP_WRITER_STATE_H
 #define SKYLARK_BACKUP_WRITER_STATE_H
 
+#include "backup/audit.h"
 #include "backup/catalog.h"
 #include "backup/writer.h"
 #include "store/backup.h"
@@ -69,6 +70,20 @@ struct session {
     size_t replay_cost; /* Of the changes since the last full state, in bytes. */
     struct compacted_copy compacted;
     struct expiry expiry;
+    struct audit audit;
+    int64_t audits; /* Finished ones. */
+    int64_t audit_due_ms;
+};
+
+/* What audits and verifications have found. It outlives a session. */
+struct health {
+    struct audit_result found;
+    int64_t checked_ms, started_ms; /* The start of that audit, and of the running one. */
+    bool wants_audit;
+    struct tier_inventory tier;
+    int64_t verified_lineage, corrupt_end[BACKUP_POINTS + 1];
+    int64_t repair_attempts; /* Since the newest point was last intact. */
+    int64_t repairs;
 };
 
 struct backup_writer {
@@ -83,9 +98,11 @@ struct backup_writer {
     struct backup_files files;
     struct encoding *encoding; /* A worker has the files. */
     struct session session;
+    struct health health;
 
     int64_t join_due_ms;
     int outranked_joins; /* In a row, that found a point with a higher epoch. */
+    int keyless_joins;   /* In a row, that lacked the key of the newest point. */
     bool was_overtaken;  /* Another writer has continued this one's point. */
     bool must_renew;
     bool is_expiry_paused;
@@ -127,6 +144,16 @@ void capture_point(struct backup_writer *w);
 bool capture_upload(struct backup_writer *w);
 /* Leaves the files to the worker that has them, or else releases them. */
 void capture_done(struct backup_writer *w);
+
+/* --- health.c --- */
+
+/* Starts an audit, if one is due. Call it in PHASE_IDLE, when `newest` is this run's. */
+void health_start(struct backup_writer *w);
+/* No point may expire meanwhile. */
+bool health_is_auditing(const struct backup_writer *w);
+/* Adds the findings, and narrows the restorable range to the intact points. */
+void health_describe(const struct backup_writer *w, struct backup_status *status);
+void health_done(struct health *health);
 
 /* --- compacted.c --- */
 

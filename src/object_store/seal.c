@@ -189,18 +189,30 @@ void seal_block(struct sealer *sealer, uint64_t position, const struct slice *pa
     checksum(sealer, position, slice_of(block, size - SEAL_TAG_BYTES), to);
 }
 
-static err_t select_key(struct sealer *sealer, const uint8_t *id)
+err_t seal_find_key(const struct seal_keys *keys, const char *object_name, struct slice block,
+                    size_t *out)
 {
-    for (size_t i = 0; i < sealer->keys->count; i++) {
-        if (memcmp(sealer->keys->keys[i].id, id, SEAL_ID_BYTES) != 0) continue;
-        use_key(sealer, &sealer->keys->keys[i]);
-        return NULL;
+    if (!seal_is_encrypted(block)) {
+        *out = SEAL_KEYS_MAX;
+        if (block.n >= SEAL_OVERHEAD_BYTES && block.p[0] == FORMAT_CHECKSUM) return NULL;
+        return err_new(ERR_CORRUPT, "object %s is corrupt: it has no valid block", object_name);
+    }
+    for (*out = 0; *out < keys->count; ++*out) {
+        if (!memcmp(keys->keys[*out].id, block.p + ID_AT, SEAL_ID_BYTES)) return NULL;
     }
     char text[2 * SEAL_ID_BYTES + 1] = "";
-    hex_encode(slice_of(id, SEAL_ID_BYTES), HEX_LOWER, text);
-    return err_new(ERR_CONFIG, "object %s is encrypted with key %s, %s", sealer->name, text,
-                   sealer->keys->count ? "which is not in backupKeyFile"
-                                       : "but backupKeyFile is not set");
+    hex_encode(slice_of(block.p + ID_AT, SEAL_ID_BYTES), HEX_LOWER, text);
+    return err_new(ERR_CONFIG, "object %s is encrypted with key %s, %s", object_name, text,
+                   keys->count ? "which is not in backupKeyFile" : "but backupKeyFile is not set");
+}
+
+static err_t select_key(struct sealer *sealer, struct slice block)
+{
+    size_t index;
+    if (!seal_is_encrypted(block)) return NULL;
+    err_t e = seal_find_key(sealer->keys, sealer->name, block, &index);
+    if (!e) use_key(sealer, &sealer->keys->keys[index]);
+    return e;
 }
 
 static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
@@ -224,7 +236,7 @@ static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, siz
 err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
                      uint8_t *plain)
 {
-    err_t e = seal_is_encrypted(slice_of(block, size)) ? select_key(sealer, block + ID_AT) : NULL;
+    err_t e = select_key(sealer, slice_of(block, size));
     if (e) return e;
     if (!verify(sealer, position, block, size, plain))
         return err_new(ERR_CORRUPT, "object %s is corrupt: block %" PRIu64 " fails its check",

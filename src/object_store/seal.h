@@ -57,6 +57,11 @@ err_t seal_open(struct sealer *sealer, uint64_t position, uint8_t *block, size_t
 err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
                      uint8_t *plain) MUST_CHECK;
 
+/* Finds the place in `keys` of the key that a block needs, from its first SEAL_OVERHEAD_BYTES. It
+ * is SEAL_KEYS_MAX for an unencrypted block. Errors, which name the object: CONFIG, CORRUPT. */
+err_t seal_find_key(const struct seal_keys *keys, const char *object_name, struct slice block,
+                    size_t *out) MUST_CHECK;
+
 /* seal_open() accepts unencrypted blocks, which anyone can forge. A reader of objects that are
  * always encrypted must check this too. */
 bool seal_is_encrypted(struct slice block);

@@ -95,6 +95,7 @@ room(store
     tier/writer.c
     tier/manifest/edit.c
     tier/manifest/encoding.c
+    tier/manifest/inventory.c
     tier/manifest/local_copy.c
     tier/manifest/manifest.c
     tier/manifest/objects.c

@@ -37,7 +37,11 @@ static void put_status(struct table *table, const struct group_backup *group)
     put_known(table, r->oldest_ms, (struct cell){CELL_TIME, .number = r->oldest_ms});
     put_known(table, r->is_on, (struct cell){CELL_NUMBER, .number = r->pending_bytes});
     put_known(table, r->lineage.n, (struct cell){CELL_TEXT, r->lineage});
-    put_known(table, group->problem.n, (struct cell){CELL_TEXT, group->problem});
+    put_known(table, r->checked_ms, (struct cell){CELL_TIME, .number = r->checked_ms});
+    put_known(table, r->checked_ms, (struct cell){CELL_NUMBER, .number = r->damaged_objects});
+    put_known(table, r->keys.n, (struct cell){CELL_TEXT, r->keys});
+    struct slice error = group->problem.n ? group->problem : r->damage;
+    put_known(table, error.n, (struct cell){CELL_TEXT, error});
 }
 
 static void report_status(struct job *job)
@@ -45,6 +49,7 @@ static void report_status(struct job *job)
     static const struct column columns[] = {
         {"broker", CELL_TEXT},      {"state", CELL_TEXT},          {"restorableUntil", CELL_TIME},
         {"oldestPoint", CELL_TIME}, {"pendingBytes", CELL_NUMBER}, {"lineage", CELL_TEXT},
+        {"checked", CELL_TIME},     {"damaged", CELL_NUMBER},      {"keys", CELL_TEXT},
         {"error", CELL_TEXT},
     };
     if (fail_if_refused(job)) return;
@@ -56,7 +61,7 @@ static void report_status(struct job *job)
         const struct group_backup *group = &survey.groups.items[i];
         put_status(table, group);
         if (group->report.restorable_ms < until_ms) until_ms = group->report.restorable_ms;
-        job->bad |= group->state != BACKUP_OK;
+        job->bad |= group->state != BACKUP_OK && group->state != BACKUP_UNCHECKED;
     }
     table_sort(table, 1);
     outcome_flag(&job->outcome, "complete", until_ms > 0);
@@ -187,11 +192,13 @@ const struct command backup_commands[] = {
         .help =
             "Show the backup of each broker group. Its newest point has every message that was\n"
             "acknowledged before restorableUntil. The cluster has such a time only if all its\n"
-            "groups have one. Exit with 1 unless all backups are current.\n\n"
+            "groups have one. At the last check, the points from oldestPoint on had all their\n"
+            "objects and keys. Exit with 1 unless all backups are current.\n\n"
             "Example:\n"
             "  skylark admin backup status\n",
-        .result = "groups:[broker! state! restorableUntil:time oldestPoint:time pendingBytes:int "
-                  "lineage error]! complete:bool! restorableUntil:time?",
+        .result =
+            "groups:[broker! state! restorableUntil:time oldestPoint:time pendingBytes:int "
+            "lineage checked:time damaged:int keys error]! complete:bool! restorableUntil:time?",
     },
     {
         .name = "backup verify",

@@ -5,7 +5,7 @@
 /* A request that is being repeated counts only when the backup is later than it should be. */
 enum { LATE_MS = 10000, FAR_BEHIND_MS = 60000 };
 
-const char *const backup_state_names[] = {"ok", "starting", "failing", "off", "down"};
+const char *const backup_state_names[] = {"ok", "starting", "failing", "off", "down", "unchecked"};
 
 void backup_survey_ask(struct job *job, int32_t code, job_phase *next)
 {
@@ -27,14 +27,18 @@ static void judge_report(struct job *job, struct group_backup *group)
                                "'skylark store take-over' makes it the owner");
     } else if (!report->is_on) {
         group->state = BACKUP_OFF;
-        group->problem = SLICE("it has no backup; set backupKeyFile and an object store");
+        group->problem =
+            SLICE("it has no backup; it needs backupKeyFile, backupEnable and an object store");
     } else if (report->problem.n && (report->lag_ms > LATE_MS || !report->restorable_ms)) {
         group->problem = report->problem;
     } else if (!report->restorable_ms) {
         group->state = BACKUP_STARTING;
-        group->problem = SLICE("this leader has not completed a point yet");
+        group->problem = SLICE("this leader has not completed and checked a point yet");
     } else if (report->lag_ms > FAR_BEHIND_MS) {
         group->problem = job_text(job, "the upload is %" PRId64 " s behind", report->lag_ms / 1000);
+    } else if (!report->checked_ms) {
+        group->state = BACKUP_UNCHECKED;
+        group->problem = SLICE("objects and keys are not checked, because the broker is too old");
     } else {
         group->state = BACKUP_OK;
     }

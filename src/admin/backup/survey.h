@@ -5,7 +5,14 @@
 #include "admin/command.h"
 #include "codec/body/body_backup.h"
 
-enum backup_state { BACKUP_OK, BACKUP_STARTING, BACKUP_FAILING, BACKUP_OFF, BACKUP_DOWN };
+enum backup_state {
+    BACKUP_OK,
+    BACKUP_STARTING,
+    BACKUP_FAILING,
+    BACKUP_OFF,
+    BACKUP_DOWN,
+    BACKUP_UNCHECKED
+};
 
 extern const char *const backup_state_names[];
 

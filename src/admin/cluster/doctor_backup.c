@@ -20,6 +20,11 @@ static void check_group(struct job *job, const struct group_backup *group)
     }
     doctor_put(job, verdict, "backup", group->name, finding,
                "see 'skylark admin backup status', and check the object store");
+    if (report->damaged_objects && report->restorable_ms)
+        doctor_put(job, VERDICT_LOOK, "backup", group->name,
+                   job_text(job, "older points are damaged: %.*s", SLICE_ARG(report->damage)),
+                   "put the object or key back; 'skylark admin backup status' shows the oldest "
+                   "intact point");
     if (report->is_copy)
         doctor_put(job, VERDICT_LOOK, "backup", group->name,
                    SLICE("this store is a copy of another broker"),

@@ -161,7 +161,7 @@ static err_t start_backup(struct broker *b)
     struct broker_backup *backup = feature_backup(b);
     struct tier_options tier = broker_store_options(&b->options).tier;
     repeats_start(b);
-    if (store_is_copy(b->store)) return NULL;
+    if (store_is_copy(b->store) || !b->cfg->store.backup_enable) return NULL;
     err_t e = seal_keys_load(b->options.fs, tier.key_file, &backup->keys);
     if (e || !backup->keys.count) return e;
     backup->source = (struct backup_source){b->options.fs, b->tasks,     tier.objects,
@@ -206,6 +206,9 @@ static void on_tick(struct broker *b)
 {
     moved_store(b);
     if (pop_has_started(feature_pop(b))) repeats_advance(b);
+    /* A tier with a key deletes nothing until it is told what the backup needs. */
+    if (!b->cfg->store.backup_enable)
+        store_tier_pin(b->store, store_tier_status(b->store).position);
 }
 
 static void on_topic_deleted(struct broker *b, struct slice topic)

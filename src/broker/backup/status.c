@@ -1,6 +1,7 @@
 /* The backup's requests and metrics. */
 #include "broker/backup/backup.h"
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "broker/handlers.h"
 #include "broker/resize/drain_state/receivers.h"
@@ -24,6 +25,8 @@ void backup_put_metrics(struct broker *b, struct metric_page *page)
     struct backup_status status = backup_writer_status(feature_backup(b)->writer);
     metric_page_put_for(page, m, METRIC_BACKUP_LAG, NULL, status.lag_ms / 1000);
     metric_page_put_for(page, m, METRIC_BACKUP_PENDING, NULL, status.pending_bytes);
+    metric_page_put_for(page, m, METRIC_BACKUP_DAMAGED, NULL, status.damaged_objects);
+    metric_page_put_for(page, m, METRIC_BACKUP_REPAIRS, NULL, status.repairs);
     object_store_put_metrics(status.objects->counts, "backup", m, page);
 }
 
@@ -46,11 +49,21 @@ describe_verification(const struct broker_backup *backup,
     };
 }
 
+static void describe_keys(const struct seal_keys *keys, uint32_t needed, struct buf *out)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        char id[2 * SEAL_ID_BYTES + 1] = "";
+        hex_encode(slice_of(keys->keys[i].id, SEAL_ID_BYTES), HEX_LOWER, id);
+        if (needed >> i & 1) buf_printf(out, "%s%zu:%s", out->n ? "," : "", i + 1, id);
+    }
+}
+
 void handle_backup_status(struct broker *b, struct call *call)
 {
     char lineage[BACKUP_ID_BYTES];
     struct slice problems[VERIFY_PROBLEMS_MAX];
     const struct broker_backup *backup = running_backup(b);
+    struct buf keys = BUF_EMPTY;
     struct backup_report report = {.is_on = backup, .is_copy = store_is_copy(b->store)};
     if (backup) {
         struct backup_status status = backup_writer_status(backup->writer);
@@ -62,9 +75,15 @@ void handle_backup_status(struct broker *b, struct call *call)
         report.lag_ms = status.lag_ms;
         report.pending_bytes = status.pending_bytes;
         report.problem = slice_text(status.problem ? status.problem : receivers_problem(b));
+        report.checked_ms = status.checked_ms;
+        report.damaged_objects = status.damaged_objects;
+        report.damage = slice_text(status.damage);
+        describe_keys(&backup->keys, status.keys, &keys);
+        report.keys = buf_slice(&keys);
         if (backup->verifier) report.verification = describe_verification(backup, problems);
     }
     reply_bean(call, NULL, NULL, &backup_report_bean, &report);
+    buf_done(&keys);
 }
 
 static void on_verified(void *ctx)
@@ -72,6 +91,7 @@ static void on_verified(void *ctx)
     struct broker_backup *backup = ctx;
     const struct verify_report *report = backup_verifier_report(backup->verifier);
     backup_writer_pause_expiry(backup->writer, false);
+    backup_writer_note_verified(backup->writer, report);
     if (!report->problem_count) {
         log_info("backup.verified objects=%" PRId64 " bytes=%" PRId64, report->objects,
                  report->bytes);
@@ -80,7 +100,6 @@ static void on_verified(void *ctx)
     log_error("backup.verify_failed problems=%" PRId64 " first=\"%s\" uploads_again=%s",
               report->problem_count, report->problems[0],
               report->is_newest_damaged ? "true" : "false");
-    if (report->is_newest_damaged) backup_writer_renew(backup->writer);
 }
 
 /* A verification that is running serves later requests too. */

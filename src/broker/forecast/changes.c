@@ -332,7 +332,8 @@ void forecast_add_settings(struct forecast *f, struct expiry_settings before,
     if (forces_more && store_counts(b->store).disk_used_percent > after.force_percent)
         add_unknown(f, SLICE("will be deleted early, because the disk is over the new limit"));
     const char *key_file = broker_store_options(&b->options).tier.key_file;
-    if (after.backup_hours < before.backup_hours && key_file && *key_file)
+    if (after.backup_hours < before.backup_hours && key_file && *key_file &&
+        b->cfg->store.backup_enable)
         add_unknown(f, SLICE("will leave the backup with its older restore points"));
     if (before.pops_by_default && !after.pops_by_default) add_default_pull_mode(f);
     add_limits(f, &before.limits, &after.limits);

@@ -18,7 +18,11 @@ static const struct bean verification_bean =
     BEAN(struct backup_verification, verification_rows, NULL);
 
 static const struct bean_field report_rows[] = {
+    ROW(backup_report, checked_ms, "checkedMs", i64, NULL),
     ROW(backup_report, is_copy, "copy", bool, NULL),
+    ROW(backup_report, damage, "damage", text, NULL),
+    ROW(backup_report, damaged_objects, "damagedObjects", i64, NULL),
+    ROW(backup_report, keys, "keys", text, NULL),
     ROW(backup_report, lag_ms, "lagMs", i64, NULL),
     ROW(backup_report, lineage, "lineage", text, NULL),
     ROW(backup_report, oldest_ms, "oldestMs", i64, NULL),

@@ -22,6 +22,12 @@ struct backup_report {
     int64_t lag_ms, pending_bytes;
     struct slice problem;
     struct backup_verification verification;
+
+    /* Of the last check of objects and keys. */
+    int64_t checked_ms;
+    int64_t damaged_objects;
+    struct slice damage; /* It names one of them. */
+    struct slice keys;   /* The needed ones, as PLACE:ID with commas. */
 };
 
 extern const struct bean backup_report_bean;

@@ -310,6 +310,13 @@ static bool is_outdated(const struct tier *t)
     return !tier_is_behind(t) || t->head.asked.lineage != t->told.lineage;
 }
 
+/* The local copy shows that the unreadable manifest holds no message. */
+static bool has_lost_unneeded_key(const struct tier *t)
+{
+    return err_code(t->job.e) == ERR_CONFIG && tier_leads(t) && !t->manifest->segment_count &&
+           !t->head.is_closed && tier_position_eq(t->head.position, tier_local_position(t));
+}
+
 static void decide(struct tier *t)
 {
     const struct tier_head *head = &t->head;
@@ -318,6 +325,8 @@ static void decide(struct tier *t)
         tier_advance(t);
     else if (is_local_manifest(t))
         tier_begin_draft(t, tier_write_next);
+    else if (is_unreadable && has_lost_unneeded_key(t))
+        on_missing(t);
     else if (is_unreadable && (!t->may_abandon || err_code(t->job.e) == ERR_NOT_FOUND))
         tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
     else if (!tier_leads(t))

@@ -177,6 +177,24 @@ TEST(backup, an_idle_broker_with_a_polling_consumer_and_a_waiting_timer_uploads_
     stop(f);
 }
 
+TEST(backup, can_be_off_while_the_key_serves_the_tier)
+{
+    struct flow *f = start(false);
+    EXPECT_OK(config_set(&f->config, SLICE("backupEnable"), SLICE("false")));
+    EXPECT_OK(config_set(&f->config, SLICE("cleanResourceInterval"), SLICE("100")));
+    turn_backup_on(f);
+    flow_send(f, "T", 0, "", "x");
+    sim_run_for(f->sim, SETTLE_MS);
+    flow_restart(f);
+    sim_run_for(f->sim, 3 * SETTLE_MS);
+    EXPECT_EQ(fake_bucket_count(bucket.bucket, "DefaultCluster/broker-a/backup/"), 0);
+    size_t last = fake_bucket_count(bucket.bucket, "") - 1;
+    const char *manifest = fake_bucket_key(bucket.bucket, "", last);
+    EXPECT(seal_is_encrypted(buf_slice(fake_bucket_find(bucket.bucket, manifest))));
+    EXPECT(bucket.requests[OBJECT_DELETE] > 0); /* The first start's manifest. */
+    stop(f);
+}
+
 static void make_points(struct flow *f, int count)
 {
     for (int i = 0; i < count; i++) {

@@ -49,6 +49,7 @@ sim_workload(dedup.c WRAPS dedup_table_add dedup_table_find dedup_is_retry dedup
 
 # Operators
 sim_workload(replicas.c)
+sim_workload(damage.c WRAPS audit_start seal_find_key tier_inventory_next)
 sim_workload(announcements.c careless.c careless_bugs.c
   WRAPS file_keep_values stale_offsets_redirect loss_add_change)
 sim_workload(resizing.c WRAPS cut_backlog_ask layout_check_send backlog_measure

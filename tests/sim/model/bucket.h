@@ -50,6 +50,16 @@ void bucket_check_points(struct bucket *b, struct replica_group *g);
  * `report`, anything else is a violation. */
 bool bucket_is_exact(struct bucket *b, struct host *leader, bool report);
 
+struct promised_points {
+    int64_t lineage, newest, oldest_ms;
+    struct slice key_file;
+};
+
+/* Reads all objects of these points and of their tier, and restores the oldest and one other point.
+ * Returns the number of points. */
+int bucket_check_promise(struct bucket *b, struct replica_group *g,
+                         const struct promised_points *points);
+
 /* backup.c; it waits. */
 /* Destroys etcd, the name server and the disks of the running groups. Then restores one replica of
  * each group or all, and starts them. etcd still needs its repair. */

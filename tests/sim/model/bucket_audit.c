@@ -155,6 +155,85 @@ void bucket_check_points(struct bucket *b, struct replica_group *g)
     end_visit(&v);
 }
 
+/* --- promises --- */
+
+/* Decodes the object as a point, unless `out` is NULL. */
+static void open_object(struct visit *v, const char *key, struct backup_point *out)
+{
+    const struct buf *stored = fake_bucket_find(v->bucket->objects, key);
+    struct buf bytes = BUF_EMPTY;
+    struct slice plain;
+    if (!stored) {
+        note_problem(v, "missing", key);
+        return;
+    }
+    buf_put_slice(&bytes, buf_slice(stored));
+    struct sealer *sealer = sealer_new(&v->keys, key);
+    err_t e = seal_open(sealer, 0, bytes.p, bytes.n, &plain);
+    if (!e && out) e = backup_point_decode(plain, out);
+    if (e) note_problem(v, "missing", err_text(e));
+    err_free(e);
+    sealer_free(sealer);
+    buf_done(&bytes);
+}
+
+/* Leaves out what the point shares with `later`, which has been read or is zeroed. */
+static void read_point(struct visit *v, const char *prefix, const struct backup_point *point,
+                       const struct backup_point *later)
+{
+    char key[OBJECT_KEY_BYTES];
+    for (enum backup_stream s = 0; s < BACKUP_STREAMS; s++) {
+        for (int64_t i = point->streams[s].first; i < point->streams[s].end; i++) {
+            if (i >= later->streams[s].first && i < later->streams[s].end) continue;
+            backup_object_key(prefix, point, s, i, key);
+            open_object(v, key, NULL);
+        }
+    }
+    if (point->tier.lineage != later->tier.lineage || point->tier.number != later->tier.number)
+        read_tier(v, point->tier);
+}
+
+static void try_restore(struct visit *v, int64_t point)
+{
+    if (v->problem[0]) return;
+    struct sim_fs *disk = sim_fs_new(1);
+    struct restore_options options = {.source = v->source,
+                                      .root = GROUP_ROOT,
+                                      .lineage = v->lineage,
+                                      .point = point,
+                                      .done = on_restored,
+                                      .ctx = v};
+    options.source.fs = sim_fs_disk(disk);
+    await_step(v, backup_restore(&options));
+    sim_fs_free(disk);
+}
+
+int bucket_check_promise(struct bucket *b, struct replica_group *g,
+                         const struct promised_points *points)
+{
+    char group[OBJECT_PREFIX_BYTES], prefix[BACKUP_PREFIX_BYTES], key[OBJECT_KEY_BYTES];
+    struct backup_point point = {0}, later = {0};
+    struct visit v;
+    int count = 0;
+    begin_visit(&v, b, g->hosts);
+    v.lineage = points->lineage;
+    err_drop(seal_keys_parse(points->key_file, &v.keys), "all reads fail");
+    object_group_prefix(CLUSTER, v.broker_name, group);
+    backup_lineage_prefix(group, v.lineage, prefix);
+    do {
+        backup_point_key(prefix, points->newest - count++, key);
+        open_object(&v, key, &point);
+        read_point(&v, prefix, &point, &later);
+        backup_point_copy(&later, &point);
+    } while (!v.problem[0] && point.time_ms > points->oldest_ms);
+    try_restore(&v, point.number);
+    if (count > 1) try_restore(&v, points->newest - model_draw(b->model, count - 1));
+    backup_point_done(&point);
+    backup_point_done(&later);
+    end_visit(&v);
+    return count;
+}
+
 /* --- leaks --- */
 
 /* The closing of a lineage stays for good (T5). */

@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.node_id }} is over a minute behind."
           runbook: docs/operate/alerts.md#skylarkbackupbehind
+      - alert: SkylarkBackupDamaged
+        expr: skylark_backup_damaged_objects > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.node_id }} lacks objects or a key."
+          runbook: docs/operate/alerts.md#skylarkbackupdamaged
       - alert: SkylarkTierUploadLate
         expr: skylark_tier_upload_age_seconds > 900
         for: 1m

@@ -1,0 +1,338 @@
+/* An audit lists the streams, reads the keys of earlier runs, and lists the tier. Then it walks
+ * from the newest point towards the oldest, until it meets one that is damaged. */
+#include "backup/audit.h"
+
+enum { STRIDES_MAX = 64, PROBES_MAX = 8, DIRECTORIES = BACKUP_POINTS + 1 };
+
+static void request(struct audit *a, struct bucket_request r)
+{
+    r.ctx = a;
+    a->result.requests++;
+    bucket_start(a->bucket, &r);
+}
+
+/* Takes e. The last damage is kept, because the walk ends at the one that limits the range. */
+static void name_damage(struct audit *a, err_t e)
+{
+    err_free(a->result.damage);
+    a->result.damage = e;
+}
+
+static void name_missing(struct audit *a, const char *key)
+{
+    name_damage(a, err_new(ERR_NOT_FOUND, "the object %s is missing", key));
+}
+
+static void count_damage(struct audit *a, int64_t first, int64_t end)
+{
+    a->result.damaged_objects += end - first;
+    if (end > a->result.damage_end[a->stream]) a->result.damage_end[a->stream] = end;
+}
+
+bool audit_affects(const struct audit_result *result, const struct backup_point *point,
+                   enum backup_stream stream)
+{
+    return backup_point_range(point, stream).first < result->damage_end[stream];
+}
+
+/* --- keys --- */
+
+/* Thread: worker. */
+static err_t check_head(const struct seal_keys *keys, const char *key, struct buf *head)
+{
+    return seal_find_key(keys, key, buf_slice(head), &(size_t){0});
+}
+
+static void probe_key(struct audit *a, const char *key,
+                      void (*done)(void *ctx, struct bucket_reply *reply))
+{
+    request(a, (struct bucket_request){OBJECT_GET, key, .done = done, .size = SEAL_OVERHEAD_BYTES,
+                                       .open = check_head});
+}
+
+/* Returns the key's bit. */
+static uint32_t note_key(struct audit *a, const struct bucket_reply *reply)
+{
+    size_t index = 0;
+    err_drop(seal_find_key(a->keys, reply->key, reply->bytes, &index), "check_head() passed");
+    a->result.keys |= 1u << index;
+    return 1u << index;
+}
+
+/* --- the walk over the points --- */
+
+static void visit_next_point(struct audit *a);
+static void check_segments(struct audit *a);
+
+static bool is_same_manifest(struct tier_position a, struct tier_position b)
+{
+    return a.lineage == b.lineage && a.number == b.number;
+}
+
+static void reset_stride(struct audit *a)
+{
+    a->stride = (a->newest.number - a->newest.oldest) / STRIDES_MAX + 1;
+}
+
+static void halve_stride(struct audit *a)
+{
+    a->stride = (a->result.first_intact - a->candidate.number + 1) / 2;
+}
+
+static void judge_candidate(struct audit *a)
+{
+    bool is_damaged = a->candidate_damage;
+    for (enum backup_stream s = 0; s <= BACKUP_POINTS; s++)
+        is_damaged |= audit_affects(&a->result, &a->candidate, s);
+    if (is_damaged) {
+        if (a->candidate_damage > a->rejected_damage) a->rejected_damage = a->candidate_damage;
+        a->lowest = a->candidate.number + 1;
+        halve_stride(a);
+    } else {
+        a->result.first_intact = a->candidate.number;
+        a->result.first_intact_ms = a->candidate.time_ms;
+        a->intact_tier = a->candidate.tier;
+    }
+    a->candidate_damage = 0;
+    visit_next_point(a);
+}
+
+static void note_unreadable(struct audit *a, err_t e)
+{
+    a->candidate_damage++;
+    name_damage(a, e);
+}
+
+static void on_segment_probed(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    a->segment_probes--;
+    if (reply->error) {
+        note_unreadable(a, bucket_take_error(reply));
+    } else {
+        tier_inventory_mark(a->tier, reply->key, note_key(a, reply));
+        a->result.requests--;
+    }
+    check_segments(a);
+}
+
+/* One process writes all objects of a segment, so they have one key. */
+static void check_segments(struct audit *a)
+{
+    struct segment_presence segment;
+    while (a->segment_probes < PROBES_MAX && tier_inventory_next(a->tier, &a->segments, &segment)) {
+        a->result.keys |= segment.mark;
+        if (segment.missing_objects) {
+            a->candidate_damage += segment.missing_objects;
+            name_missing(a, segment.key);
+        } else if (!segment.mark) {
+            a->segment_probes++;
+            probe_key(a, segment.key, on_segment_probed);
+        }
+    }
+    if (a->segment_probes) return;
+    buf_done(&a->manifest);
+    judge_candidate(a);
+}
+
+static void on_manifest_probed(void *ctx, struct bucket_reply *reply)
+{
+    if (!reply->error) note_key(ctx, reply);
+    check_segments(ctx);
+}
+
+static void on_manifest(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    if (reply->error) {
+        note_unreadable(a, bucket_take_error(reply));
+        judge_candidate(a);
+        return;
+    }
+    a->manifest = reply->memory;
+    reply->memory = BUF_EMPTY;
+    a->segments = reply->bytes;
+    probe_key(a, reply->key, on_manifest_probed);
+}
+
+static void check_candidate(struct audit *a)
+{
+    char key[OBJECT_KEY_BYTES];
+    if (!a->candidate.tier.lineage || is_same_manifest(a->candidate.tier, a->intact_tier)) {
+        judge_candidate(a);
+        return;
+    }
+    tier_inventory_manifest_key(a->tier, a->candidate.tier, key);
+    request(a, (struct bucket_request){OBJECT_GET, key, .done = on_manifest,
+                                       .open = tier_inventory_open_manifest});
+}
+
+/* The walk skips points only if each manifest that they can name exists. */
+static void on_point(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    err_t e = bucket_read_point(reply, &a->candidate);
+    a->candidate.number = reply->tag;
+    if (e) {
+        note_unreadable(a, e);
+        judge_candidate(a);
+    } else if (tier_inventory_connects(a->tier, a->candidate.tier, a->intact_tier)) {
+        check_candidate(a);
+    } else if (a->candidate.number + 1 == a->result.first_intact) {
+        reset_stride(a);
+        check_candidate(a);
+    } else {
+        halve_stride(a);
+        visit_next_point(a);
+    }
+}
+
+static void visit_next_point(struct audit *a)
+{
+    struct audit_result *result = &a->result;
+    char key[OBJECT_KEY_BYTES];
+    if (!result->damage && is_same_manifest(a->intact_tier, a->newest.oldest_tier)) {
+        result->first_intact = a->newest.oldest;
+        result->first_intact_ms = a->newest.oldest_ms;
+    }
+    if (result->first_intact <= a->lowest) {
+        result->damaged_objects += a->rejected_damage;
+        a->done(a);
+        return;
+    }
+    int64_t number = result->first_intact - a->stride;
+    if (number < a->lowest) number = a->lowest;
+    backup_point_key(a->prefix, number, key);
+    request(a, (struct bucket_request){OBJECT_GET, key, .tag = number, on_point});
+}
+
+static void on_tier_listed(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    const char *last = NULL;
+    for (const char *key; (key = bucket_next_key(&reply->bytes)); last = key)
+        tier_inventory_add(a->tier, key);
+    if (reply->has_more && last) {
+        request(a, (struct bucket_request){OBJECT_LIST, reply->key, last, .done = on_tier_listed});
+        return;
+    }
+    a->lowest = a->result.damage_end[BACKUP_POINTS];
+    if (a->lowest < a->newest.oldest) a->lowest = a->newest.oldest;
+    reset_stride(a);
+    backup_point_copy(&a->candidate, &a->newest);
+    check_candidate(a);
+}
+
+/* --- the keys of earlier runs, each of which had one --- */
+
+static void probe_next_run(struct audit *a);
+
+/* Returns the first kept object of the current stream that this run or a later one wrote. */
+static int64_t start_of_run(const struct audit *a, size_t index)
+{
+    struct backup_run run;
+    memcpy(&run, a->newest.runs.p + index * sizeof run, sizeof run);
+    int64_t first = a->stream == BACKUP_POINTS ? run.first_point : run.first[a->stream];
+    int64_t kept = backup_point_range(&a->newest, a->stream).kept;
+    return first > kept ? first : kept;
+}
+
+static void on_run_probed(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    size_t run = a->run_probes++ / DIRECTORIES;
+    int64_t end = start_of_run(a, run + 1);
+    if (!reply->error) {
+        note_key(a, reply);
+    } else if (end > a->result.damage_end[a->stream]) {
+        count_damage(a, err_code(reply->error) == ERR_CONFIG ? start_of_run(a, run) : end - 1, end);
+        name_damage(a, bucket_take_error(reply));
+    }
+    probe_next_run(a);
+}
+
+static void probe_next_run(struct audit *a)
+{
+    char key[OBJECT_KEY_BYTES];
+    size_t earlier_runs = a->newest.runs.n / sizeof(struct backup_run) - 1;
+    for (; a->run_probes < earlier_runs * DIRECTORIES; a->run_probes++) {
+        size_t run = a->run_probes / DIRECTORIES;
+        a->stream = a->run_probes % DIRECTORIES;
+        int64_t end = start_of_run(a, run + 1);
+        if (start_of_run(a, run) >= end) continue;
+        backup_object_key(a->prefix, &a->newest, a->stream, end - 1, key);
+        probe_key(a, key, on_run_probed);
+        return;
+    }
+    tier_inventory_begin(a->tier, key);
+    request(a, (struct bucket_request){OBJECT_LIST, key, .done = on_tier_listed});
+}
+
+/* --- the streams --- */
+
+static void list_stream(struct audit *a, enum backup_stream stream);
+
+static bool expects_more(const struct audit *a)
+{
+    struct backup_range range = backup_point_range(&a->newest, a->stream);
+    return a->expected >= range.kept && a->expected < range.end;
+}
+
+/* The expected objects before the listed key are missing. NULL stands for the listing's end. */
+static void pass_key(struct audit *a, const char *listed)
+{
+    char key[OBJECT_KEY_BYTES];
+    for (int order = -1; order < 0 && expects_more(a);) {
+        backup_object_key(a->prefix, &a->newest, a->stream, a->expected, key);
+        order = listed ? strcmp(key, listed) : -1;
+        if (order < 0) {
+            count_damage(a, a->expected, a->expected + 1);
+            name_missing(a, key);
+        }
+        if (order <= 0) a->expected += a->stream == BACKUP_POINTS ? -1 : 1;
+    }
+}
+
+static void on_listed(void *ctx, struct bucket_reply *reply)
+{
+    struct audit *a = ctx;
+    const char *last = NULL;
+    for (const char *key; (key = bucket_next_key(&reply->bytes)); last = key)
+        pass_key(a, key);
+    if (reply->has_more && last && expects_more(a)) {
+        request(a, (struct bucket_request){OBJECT_LIST, reply->key, last, .done = on_listed});
+        return;
+    }
+    pass_key(a, NULL);
+    list_stream(a, a->stream + 1);
+}
+
+static void list_stream(struct audit *a, enum backup_stream stream)
+{
+    char key[OBJECT_KEY_BYTES];
+    for (a->stream = stream; a->stream <= BACKUP_POINTS; a->stream++) {
+        struct backup_range range = backup_point_range(&a->newest, a->stream);
+        a->expected = a->stream == BACKUP_POINTS ? range.first : range.kept;
+        if (!expects_more(a)) continue;
+        backup_directory_key(a->prefix, a->stream, key);
+        request(a, (struct bucket_request){OBJECT_LIST, key, .done = on_listed});
+        return;
+    }
+    probe_next_run(a);
+}
+
+void audit_start(struct audit *a, const struct backup_point *newest)
+{
+    backup_point_copy(&a->newest, newest);
+    a->result.keys = 1;
+    list_stream(a, BACKUP_LOG);
+}
+
+void audit_done(struct audit *a)
+{
+    backup_point_done(&a->newest);
+    backup_point_done(&a->candidate);
+    buf_done(&a->manifest);
+    err_free(a->result.damage);
+    *a = (struct audit){0};
+}

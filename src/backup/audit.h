@@ -1,0 +1,52 @@
+/* audit.h: finds the points whose objects all exist, under keys that the key file has.
+ *
+ * It lists objects and reads their heads, so it does not see corrupt contents. An audit is embedded
+ * in its owner, starts zeroed, and ends early with bucket_cancel(). Thread: the bucket's loop.
+ */
+#ifndef SKYLARK_BACKUP_AUDIT_H
+#define SKYLARK_BACKUP_AUDIT_H
+
+#include "backup/bucket.h"
+#include "store/tier_inventory.h"
+
+struct audit_result {
+    /* All points from this one on are intact. Both are 0 if the newest is not. */
+    int64_t first_intact, first_intact_ms;
+    int64_t damage_end[BACKUP_POINTS + 1]; /* No object of a stream from here on is damaged. */
+    int64_t damaged_objects;
+    err_t damage;     /* It names one of them, or is NULL. */
+    uint32_t keys;    /* A bit for each needed key, by its place in the key file. */
+    int64_t requests; /* Without those that a later audit need not repeat. */
+};
+
+struct audit {
+    void (*done)(struct audit *audit); /* It may take result.damage. */
+    struct bucket *bucket;             /* Without a limit on attempts. */
+    const struct seal_keys *keys;
+    const char *prefix;
+    struct tier_inventory *tier; /* It remembers the segments' keys for later audits. */
+    struct audit_result result;  /* The owner may start it with damage that it knows. */
+    struct backup_point newest;
+
+    /* Private. */
+    enum backup_stream stream;
+    int64_t expected;  /* The next object that the listing must have. */
+    size_t run_probes; /* So many pairs of a run and a stream are done. */
+    struct backup_point candidate;
+    struct tier_position intact_tier;
+    int64_t lowest, stride; /* Of the points that are still to be visited. */
+    struct buf manifest;
+    struct slice segments; /* Its rest. */
+    int segment_probes;
+    int64_t candidate_damage, rejected_damage; /* In objects. */
+};
+
+/* `newest` is a point that this process wrote. None that it keeps may expire before `done`. */
+void audit_start(struct audit *a, const struct backup_point *newest);
+/* Releases the audit, which is then zeroed. */
+void audit_done(struct audit *a);
+/* Returns whether the point may need a damaged object of the stream. */
+bool audit_affects(const struct audit_result *result, const struct backup_point *point,
+                   enum backup_stream stream);
+
+#endif

@@ -1,0 +1,200 @@
+#include "backup/backup_fixture.h"
+
+#include <stdlib.h>
+
+enum { AUDIT_MS = BACKUP_AUDIT_MIN_MS + 2 * BACKUP_CHECK_MS, REPAIR_MS = 3 * POINT_MS };
+
+#define OLD_KEY "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
+#define NEW_KEY "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
+
+static struct backup_status status_of(const struct machine *m)
+{
+    return backup_writer_status(m->writer);
+}
+
+static struct machine *begin_with(int messages, bool has_tier)
+{
+    struct machine *m = world_begin(1);
+    m->reserved_ms = INT32_MAX;
+    if (has_tier) machine_clean_eagerly(m, true);
+    machine_start(m);
+    for (int i = 0; i < 2; i++) {
+        machine_send(m, "T", messages / 2);
+        world_run(REPAIR_MS);
+    }
+    EXPECT(status_of(m).restorable_ms && !status_of(m).damage);
+    return m;
+}
+
+static struct backup_status audit(struct machine *m)
+{
+    backup_writer_audit_soon(m->writer);
+    world_run(REPAIR_MS);
+    return status_of(m);
+}
+
+static void restart_with(struct machine *m, const char *keys)
+{
+    machine_stop_writer(m);
+    store_fixture_close(m->f);
+    EXPECT_OK(fs_put_file(sim_fs_disk(m->f->disk), "/etc/key", slice_text(keys)));
+    EXPECT_OK(seal_keys_parse(slice_text(keys), &m->keys));
+    machine_start(m);
+    world_run(REPAIR_MS);
+}
+
+static void expect_true_range(const struct machine *m)
+{
+    struct machine *target = machine_new();
+    struct restore_options oldest = {.lineage = m->identity.lineage, status_of(m).oldest_ms};
+    target->keys = m->keys;
+    EXPECT(status_of(m).restorable_ms && oldest.time_ms);
+    EXPECT_OK(machine_restore(target, oldest));
+}
+
+TEST(health, finds_and_repairs_a_missing_object_by_itself)
+{
+    static const enum backup_stream streams[] = {BACKUP_LOG, BACKUP_STATE, BACKUP_POINTS};
+    for (size_t i = 0; i < sizeof streams / sizeof *streams; i++) {
+        struct machine *m = begin_with(200, false);
+        int64_t lineage = m->identity.lineage, bytes = m->link.bytes_put;
+        fake_bucket_delete(test_bucket, machine_key(m, streams[i], 0));
+        world_run(AUDIT_MS);
+        EXPECT_EQ(status_of(m).repairs, 1);
+        EXPECT_EQ(status_of(m).damaged_objects, streams[i] != BACKUP_POINTS);
+        EXPECT_EQ(m->link.bytes_put - bytes > 200000, streams[i] == BACKUP_LOG);
+        EXPECT_EQ(m->identity.lineage, lineage);
+        expect_true_range(m);
+        machine_expect(restored((struct restore_options){0}), "T", 0, 200);
+        world_end();
+    }
+}
+
+TEST(health, promises_nothing_between_a_start_and_the_repair)
+{
+    struct machine *m = begin_with(10, false);
+    machine_stop_writer(m);
+    fake_bucket_delete(test_bucket, machine_key(m, BACKUP_LOG, 0));
+    m->link.delay_ms = 200;
+    machine_start(m);
+    for (int ms = 0; ms < AUDIT_MS && !status_of(m).restorable_ms; ms += 20)
+        world_run(20);
+    EXPECT_EQ(status_of(m).repairs, 1);
+    world_end();
+}
+
+TEST(health, names_each_missing_object_of_the_tier_until_it_is_back)
+{
+    struct machine *m = begin_with(200, true);
+    int tried = 0;
+    for (size_t i = 0; i < fake_bucket_count(test_bucket, "c/b/tier/"); i++) {
+        if (!strstr(fake_bucket_key(test_bucket, "c/b/tier/", i), "/segments/")) continue;
+        char *key = must_strdup(fake_bucket_key(test_bucket, "c/b/tier/", i));
+        struct buf bytes = BUF_EMPTY;
+        buf_put_slice(&bytes, buf_slice(fake_bucket_find(test_bucket, key)));
+        fake_bucket_delete(test_bucket, key);
+        struct backup_status status = audit(m);
+        EXPECT(!status.restorable_ms && strstr(status.problem, key) && !status.repairs);
+        fake_bucket_put(test_bucket, key, buf_slice(&bytes));
+        EXPECT(audit(m).restorable_ms);
+        buf_done(&bytes);
+        free(key);
+        tried++;
+    }
+    EXPECT(tried > 3);
+    world_end();
+}
+
+TEST(health, notices_a_key_that_was_removed_too_early)
+{
+    for (int has_tier = 0; has_tier < 2; has_tier++) {
+        struct machine *m = begin_with(200, has_tier);
+        int64_t oldest_ms = status_of(m).oldest_ms;
+        restart_with(m, NEW_KEY OLD_KEY);
+        EXPECT_EQ(status_of(m).keys, 3);
+        restart_with(m, NEW_KEY);
+        EXPECT(strstr(status_of(m).damage, "not in backupKeyFile"));
+        EXPECT_EQ(!status_of(m).restorable_ms, has_tier);
+        if (!has_tier) expect_true_range(m);
+        restart_with(m, NEW_KEY OLD_KEY);
+        EXPECT_EQ(status_of(m).oldest_ms, oldest_ms);
+        m->reserved_ms = 0;
+        world_run(EXPIRY_MS);
+        EXPECT_EQ(audit(m).keys, has_tier ? 3 : 1);
+        world_end();
+    }
+}
+
+TEST(health, a_lost_key_begins_a_new_lineage_and_spares_the_old_one)
+{
+    for (int is_tiered = 0; is_tiered < 2; is_tiered++) {
+        int count = is_tiered ? 200 : 10;
+        struct machine *m = begin_with(count, true);
+        struct restore_options old = {.lineage = m->identity.lineage, status_of(m).oldest_ms};
+        restart_with(m, NEW_KEY);
+        EXPECT(m->identity.lineage == old.lineage && status_of(m).problem);
+        world_run(AUDIT_MS);
+        EXPECT(m->identity.lineage != old.lineage);
+        EXPECT_EQ(!status_of(m).restorable_ms, is_tiered);
+        if (is_tiered) restart_with(m, NEW_KEY OLD_KEY);
+        int64_t log_end = store_log_max(m->f->store);
+        machine_send(m, "T", 200);
+        world_run(EXPIRY_MS);
+        EXPECT(store_log_min(m->f->store) > log_end);
+        expect_true_range(m);
+        EXPECT_OK(machine_restore(machine_new(), old));
+        old.time_ms = 0;
+        machine_expect(restored(old), "T", 0, count);
+        world_end();
+    }
+}
+
+TEST(health, recovers_from_a_lost_key_once_the_tier_is_given_up)
+{
+    struct machine *m = begin_with(200, true);
+    EXPECT_OK(fs_put_file(sim_fs_disk(m->f->disk), "/store/" TIER_ABANDON_FILE, SLICE("")));
+    restart_with(m, NEW_KEY);
+    world_run(AUDIT_MS);
+    int64_t log_end = store_log_max(m->f->store);
+    machine_send(m, "U", 200);
+    world_run(AUDIT_MS);
+    EXPECT(store_log_min(m->f->store) > log_end && !status_of(m).restorable_ms);
+    store_delete_topic(m->f->store, SLICE("T"));
+    world_run(EXPIRY_MS);
+    EXPECT_TEXT(slice_text(status_of(m).problem), "");
+    expect_true_range(m);
+    world_end();
+}
+
+TEST(health, leaves_out_the_points_that_a_verification_found_corrupt)
+{
+    struct machine *m = begin_with(10, false);
+    fake_bucket_find(test_bucket, machine_key(m, BACKUP_LOG, 0))->p[100] ^= 1;
+    struct backup_verifier *verifier = machine_verify(m);
+    backup_writer_note_verified(m->writer, backup_verifier_report(verifier));
+    backup_verifier_free(verifier);
+    EXPECT_EQ(audit(m).damaged_objects, 1);
+    expect_true_range(m);
+    world_end();
+}
+
+TEST(health, finds_the_first_intact_point_among_many_with_few_requests)
+{
+    struct machine *m = begin_with(2, false);
+    int64_t repaired_ms = 0;
+    for (int i = 0; i < OBJECT_LIST_MAX + 100; i++) {
+        machine_send(m, "T", 1);
+        world_run(BACKUP_INTERVAL_MS + 100);
+        if (i != 333) continue;
+        fake_bucket_delete(test_bucket, machine_key(m, BACKUP_LOG, 7));
+        repaired_ms = audit(m).oldest_ms;
+    }
+    int64_t lists = m->link.requests[OBJECT_LIST], gets = m->link.requests[OBJECT_GET];
+    EXPECT(repaired_ms && audit(m).oldest_ms == repaired_ms);
+    EXPECT_EQ(status_of(m).damaged_objects, 1);
+    EXPECT(m->link.requests[OBJECT_LIST] - lists <= 8 && m->link.requests[OBJECT_GET] - gets <= 64);
+    int64_t checked_ms = status_of(m).checked_ms;
+    world_run(AUDIT_MS);
+    EXPECT_EQ(status_of(m).checked_ms, checked_ms);
+    world_end();
+}
