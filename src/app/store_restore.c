@@ -225,8 +225,7 @@ static void on_listed(void *ctx, err_t e, const struct backup_lineage *lineages,
     outcome_init(&outcome, &c->arena);
     if (!count) outcome_line(&outcome, "The object store has no backup.");
     if (count)
-        outcome_line(&outcome, "A complete point has all its objects. Their contents and the "
-                               "tier's messages are not checked.");
+        outcome_line(&outcome, "The objects were listed, but their contents are not checked.");
     struct table *table = OUTCOME_TABLE(&outcome, "backups", columns);
     for (size_t i = 0; i < count; i++)
         put_lineage(table, &lineages[i]);

@@ -29,6 +29,7 @@ static void finish(struct listing *l, err_t e)
 static void end_check(struct listing *l, err_t e)
 {
     struct backup_lineage *lineage = &l->catalog.lineages[l->checked++];
+    if (!e && !l->survey.damage) e = point_survey_tier_error(&l->survey);
     lineage->error = e ? e : l->survey.damage;
     if (!e) {
         lineage->complete = l->survey.complete.number;

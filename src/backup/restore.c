@@ -317,6 +317,21 @@ static err_t explain_damage(const struct point_survey *s)
     return e;
 }
 
+/* These objects stay in the bucket, so they can still arrive after the restore. */
+static void report_tier(const struct restore *r)
+{
+    const struct map_entry *entry;
+    err_t e = point_survey_tier_error(&r->survey);
+    if (e) log_warn("backup.restore_lacks_tier error=\"%s\"", err_text(e));
+    err_free(e);
+    if (!r->options.skipped_object) return;
+    for (size_t at = 0; (entry = map_next(&r->survey.missing_in_tier, &at));) {
+        char *key = must_dup(entry->key);
+        r->options.skipped_object(r->options.ctx, key, "missing");
+        free(key);
+    }
+}
+
 static void survey_point(void *ctx);
 
 static void on_surveyed(struct point_survey *survey, err_t e)
@@ -327,6 +342,7 @@ static void on_surveyed(struct point_survey *survey, err_t e)
     if (e) {
         finish(r, e);
     } else {
+        report_tier(r);
         read_stream(&r->download, BACKUP_STATE);
     }
 }

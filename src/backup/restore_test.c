@@ -350,6 +350,23 @@ TEST(restore, with_gaps_has_each_message_that_it_does_not_report)
         skip_random_objects(seed);
 }
 
+TEST(restore, reports_a_missing_object_of_the_tier)
+{
+    struct machine *m = world_begin(1);
+    const char *key = "";
+    machine_clean_eagerly(m, true);
+    back_up(m, "T", 300);
+    back_up(m, "T", 0);
+    machine_stop_writer(m);
+    for (size_t i = 0; !strstr(key, "/data-"); i++)
+        key = fake_bucket_key(test_bucket, "c/b/tier/", i);
+    fake_bucket_delete(test_bucket, key);
+    skipped_count = 0;
+    restored((struct restore_options){.skipped_object = count_skipped, note_lost});
+    EXPECT_EQ(skipped_count, 1);
+    world_end();
+}
+
 static void expect_named(struct machine *m, const char *key)
 {
     struct backup_verifier *verifier = machine_verify(m);

@@ -3,11 +3,46 @@
 #include "backup/tier_visit.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* The objects [first, end) are missing. */
 struct hole {
     int64_t first, end;
 };
+
+/* --- the tier --- */
+
+static void list_tier(struct point_survey *s, const char *after);
+
+static void on_tier_keys(void *ctx, struct bucket_reply *reply)
+{
+    struct point_survey *s = ctx;
+    const char *last = NULL;
+    for (const char *key; !reply->error && (key = bucket_next_key(&reply->bytes)); last = key)
+        map_remove(&s->missing_in_tier, slice_text(key));
+    if (reply->has_more && last && s->missing_in_tier.count) {
+        list_tier(s, last);
+    } else {
+        s->done(s, bucket_take_error(reply));
+    }
+}
+
+static void list_tier(struct point_survey *s, const char *after)
+{
+    char group[OBJECT_PREFIX_BYTES], key[OBJECT_KEY_BYTES];
+    object_group_prefix(s->source->cluster, s->source->broker_name, group);
+    snprintf(key, sizeof key, "%stier/", group);
+    bucket_start(s->bucket,
+                 &(struct bucket_request){OBJECT_LIST, key, after, .done = on_tier_keys, s});
+}
+
+err_t point_survey_tier_error(const struct point_survey *s)
+{
+    const struct map_entry *entry = map_next(&s->missing_in_tier, &(size_t){0});
+    if (!entry) return NULL;
+    return err_new(ERR_NOT_FOUND, "the tier's object %.*s is missing (%zu in all)",
+                   SLICE_ARG(entry->key), (size_t)s->missing_in_tier.count);
+}
 
 /* --- the newest complete point --- */
 
@@ -87,7 +122,11 @@ static void on_tier_manifest(void *ctx, err_t e, const struct tier_walk *walk)
         return;
     }
     buf_put_slice(&s->tier_manifest, buf_slice(&walk->manifest));
-    s->done(s, e);
+    if (e || !s->missing_in_tier.count) {
+        s->done(s, e);
+    } else {
+        list_tier(s, NULL);
+    }
 }
 
 static void check_candidate(struct point_survey *s)
@@ -109,7 +148,11 @@ static void check_candidate(struct point_survey *s)
         return;
     }
     err_t e = tier_visit_start(s->source, s->complete.tier, NULL, on_tier_manifest, s, &visit);
-    if (e) s->done(s, e);
+    if (e) {
+        s->done(s, e);
+    } else {
+        tier_visit_collect(visit, &s->missing_in_tier);
+    }
 }
 
 /* --- the listings --- */
@@ -176,6 +219,7 @@ void point_survey_done(struct point_survey *s)
     err_free(s->damage);
     backup_point_done(&s->complete);
     buf_done(&s->tier_manifest);
+    map_done(&s->missing_in_tier);
     for (int i = 0; i < BACKUP_STREAMS; i++)
         buf_done(&s->holes[i]);
     *s = (struct point_survey){0};

@@ -8,6 +8,7 @@ struct tier_visit {
     struct tier_walk walk;
     struct seal_keys keys;
     struct buf known;
+    struct map *collected;
     tier_visit_done *done; /* NULL: the visit is abandoned. */
     void *ctx;
 };
@@ -56,6 +57,18 @@ err_t tier_visit_start(const struct backup_source *source, struct tier_position 
     store_tier_walk(&visit->walk);
     *out = visit;
     return NULL;
+}
+
+static void add_key(struct tier_walk *walk, const char *key)
+{
+    struct map *keys = LIST_OWNER(walk, struct tier_visit, walk)->collected;
+    map_put(keys, slice_text(key), keys);
+}
+
+void tier_visit_collect(struct tier_visit *visit, struct map *keys)
+{
+    visit->collected = keys;
+    visit->walk.each = add_key;
 }
 
 void tier_visit_abandon(struct tier_visit *visit)

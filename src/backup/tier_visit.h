@@ -3,6 +3,7 @@
 #define SKYLARK_BACKUP_TIER_VISIT_H
 
 #include "backup/backup.h"
+#include "base/map.h"
 
 struct tier_visit;
 
@@ -14,6 +15,8 @@ typedef void tier_visit_done(void *ctx, err_t e, const struct tier_walk *walk);
 err_t tier_visit_start(const struct backup_source *source, struct tier_position position,
                        const struct buf *verified, tier_visit_done *done, void *ctx,
                        struct tier_visit **out) MUST_CHECK;
+/* Lets a visit that has just started, and is never abandoned, add its objects' keys to a set. */
+void tier_visit_collect(struct tier_visit *visit, struct map *keys);
 /* After it `done` does not run. NULL is fine. */
 void tier_visit_abandon(struct tier_visit *visit);
 
