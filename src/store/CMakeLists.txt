@@ -19,6 +19,7 @@ room(store
     cleaning/topic_rules.c
     cleaning/undo.c
     cleaning/undo_times.c
+    cleaning/waiting.c
     compaction/compaction.c
     compaction/compaction_copy.c
     compaction/compaction_feed.c

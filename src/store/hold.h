@@ -2,6 +2,7 @@
  * like store.h.
  *
  * Log files are deleted from the front, so the oldest waiting message holds all later files too.
+ * With a tier, store_hold_waiting() and store_hold_in_flight() hold a file only until its upload.
  * A leader lists what waits before each round of cleaning; a replica is told its leader's result.
  * `kind` is a static text for the operator, such as "a timer message". Thread: the store's loop.
  */
@@ -19,6 +20,25 @@ void store_hold_log(struct store *s, const char *kind, int64_t log_offset);
 /* Holds a queue's messages from an offset on, also against the topic's reserve.time. */
 void store_hold_message(struct store *s, const char *kind, struct slice topic, int32_t queue_id,
                         int64_t queue_offset);
+
+/* What is still needed of a queue of timers, delay levels or transactions. */
+struct waiting_queue {
+    struct slice topic;
+    int32_t queue_id;
+    int64_t queue_offset; /* The messages from here on, */
+    int64_t log_offset;   /* and those from here on. INT64_MAX: no others. */
+};
+
+/* Holds these messages in the log or in the tier, which drops the queue's earlier ones. It keeps
+ * all of a queue that is not listed. With a `kind` of NULL, the log is not held. */
+void store_hold_waiting(struct store *s, const char *kind, const struct waiting_queue *queue);
+
+/* Holds the log that a start replays to learn which tiered messages no longer wait. Returns whether
+ * that keeps a full file, so that the caller should save its state. Does nothing without a tier. */
+bool store_hold_replay(struct store *s, const char *kind, int64_t log_offset);
+
+/* Returns a log offset below which neither the log nor the tier has a waiting message. */
+int64_t store_waiting_log_min(const struct store *s);
 
 /* The queue offsets [first, end) cover what a group has popped and not acknowledged. */
 struct in_flight {

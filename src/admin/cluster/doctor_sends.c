@@ -26,6 +26,15 @@ static void check_disk(struct job *job, struct slice broker, const struct kv_tab
         verdict = VERDICT_LOOK;
     if (percent >= read_limit(runtime, "diskSpaceWarningLevelRatio", DEFAULT_REFUSAL_PERCENT))
         verdict = VERDICT_WRONG;
+    struct slice holder = kv_value(runtime, "commitLogHeldBy");
+    if (holder.n && verdict != VERDICT_FINE) {
+        doctor_put(job, verdict, "disk", broker,
+                   job_text(job, "%d %% full; its oldest file is kept for %.*s", percent,
+                            SLICE_ARG(holder)),
+                   "add disk space, or end that wait; a lower fileReservedTime frees nothing. For "
+                   "uploads, see 'skylark admin replica status'");
+        return;
+    }
     doctor_put(job, verdict, "disk", broker, job_text(job, "%d %% full", percent),
                "free disk space: lower the retention with 'skylark admin broker config set "
                "fileReservedTime HOURS', then skylark admin deleteExpiredCommitLog");

@@ -6,6 +6,7 @@
 #include "broker/handlers.h"
 #include "broker/replicated/table.h"
 #include "meta/names.h"
+#include "store/hold.h"
 
 #include <stdlib.h>
 
@@ -162,7 +163,7 @@ void breaks_rotate_lookups(struct broker *b)
 static bool has_expired(struct broker *b, const struct topic_break *point)
 {
     if ((tasks_wall_ms(b->tasks) - point->at_ms) / BREAK_DAY_MS < BREAK_KEPT_DAYS) return false;
-    return point->kind != BREAK_DELETION || point->log_offset <= store_log_min(b->store);
+    return point->kind != BREAK_DELETION || point->log_offset <= store_waiting_log_min(b->store);
 }
 
 static void expire_breaks(struct broker *b)

@@ -625,10 +625,15 @@ void levels_end_move(struct broker *b, int32_t level, int64_t queue_offset)
 
 static void hold_waiting(struct broker *b)
 {
-    for (int32_t n = 1; n <= levels_count(b); n++) {
-        store_hold_message(b->store, "a delayed message or retry", SLICE(DELAY_LEVELS_TOPIC), n - 1,
-                           levels_first_waiting(b, n));
+    struct levels *l = feature_levels(b);
+    bool is_saved = l->safe_log < 0 && !l->on_their_way && has_caught_up(l);
+    for (int32_t n = 1; n <= DELAY_LEVELS_MAX; n++) {
+        int64_t first = n <= l->count ? levels_first_waiting(b, n) : begins_at(b, n);
+        store_hold_waiting(b->store, "a delayed message or retry", &(struct waiting_queue){SLICE(DELAY_LEVELS_TOPIC), n - 1, first, INT64_MAX});
+        is_saved &= begins_at(b, n) == 0 || begins_at(b, n) == l->safe[n];
     }
+    if (!is_saved && store_hold_replay(b->store, "the unsaved progress of delayed messages", l->begin) && !l->stopped)
+        timer_start(b->tasks, &l->save, 0);
 }
 
 const struct feature levels_feature = {

@@ -2,7 +2,6 @@
 
 #include "broker/delay/levels.h"
 #include "broker/disk/disk.h"
-#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -65,7 +64,7 @@ static bool count_next(struct broker *b, int32_t number)
     if (!store_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), number - 1, level->end, 1, &entry))
         return false;
     level->end = entry.queue_offset;
-    err_t e = local_record_at(b->store, entry.log_offset, &record);
+    err_t e = store_record_at(b->store, entry.log_offset, &record);
     if (!e) {
         count_record(b, number, record.bytes);
         pin_release(&record);

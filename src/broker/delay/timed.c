@@ -132,7 +132,7 @@ static void flush(void *ctx)
         return;
     }
     t->flushing = true;
-    timers_flush(t->timers, store_log_min(b->store));
+    timers_flush(t->timers, store_waiting_log_min(b->store));
 }
 
 static void flushed(void *ctx, err_t e)
@@ -147,6 +147,7 @@ static void flushed(void *ctx, err_t e)
     t->flush_fails = e;
     if (e) t->changed = true;
     else feature_wheel(t->broker)->check.flushed = timers_log_end(t->timers);
+    if (!e) t->replay_from = feature_wheel(t->broker)->check.log_offset;
     err_free(e);
     timer_metrics_save(feature_wheel(t->broker)->metrics);
     if (t->changed) timed_changed(t);
@@ -183,6 +184,7 @@ static int64_t next_wake(const struct timed *t)
     bool full = t->on_their_way >= TIMED_ON_THEIR_WAY_MAX;   /* an answer wakes it */
     if (timed_enqueue_is_behind(t) && !full) ms = cfg->timer_stop_enqueue || t->withheld ? PAUSED_MS : 0;
     if (!list_empty(&t->retries)) return smaller(ms, until(t, t->retry_mono_ms));
+    if (t->parked_count && t->parked_fetches == FETCH_NONE && !full) ms = smaller(ms, cfg->timer_stop_dequeue ? PAUSED_MS : 0);
     if (t->taking || t->dequeue_fetches == FETCH_RUNS || full || timed_is_behind(t) || t->is_moving) return ms;
     if (t->take_again_mono_ms >= 0) return smaller(ms, until(t, t->take_again_mono_ms));
     int64_t slot_ms = has_slot_to_send(t) ? 0 : next_slot(t);
@@ -196,6 +198,7 @@ static void run(void *ctx)
     t->messages = t->bytes = 0;
     timed_retry(t);
     if (!cfg->timer_stop_enqueue) timed_enqueue(t);
+    if (!cfg->timer_stop_dequeue) timed_retry_parked(t);
     if (!cfg->timer_stop_dequeue) timed_dequeue(t);
     if (store_log_max(t->broker->store) - feature_wheel(t->broker)->check.log_offset >
         CAME_LOG_BYTES)
@@ -258,6 +261,7 @@ static void ready(void *ctx)
     feature_wheel(b)->check = begin->check;
     feature_wheel(b)->check.flushed = flushed_to ? flushed_to : begin->check.flushed;
     t->ready = true;
+    t->replay_from = begin->check.log_offset;
     t->read_ms = begin->check.read_ms > 0 && begin->check.read_ms < now ? timed_full_tick(t, begin->check.read_ms) : now;
     if (first >= 0 && first < t->read_ms) t->read_ms = first;
     feature_wheel(b)->check.read_ms = t->read_ms;
@@ -319,6 +323,7 @@ static err_t timed_start(struct broker *b)
     list_init(&t->immediate);
     list_init(&t->slots);
     list_init(&t->retries);
+    list_init(&t->parked);
     timer_init(&t->go, run, t);
     timer_init(&t->flush, flush, t);
     t->enqueue_fetch.go_on = enqueue_fetched;
@@ -349,12 +354,18 @@ static void timed_stop(struct broker *b)
     t->came = NULL;
 }
 
-static void free_deliveries(struct timed *t)
+static void free_list(struct list *deliveries)
 {
-    LIST_EACH(&t->retries, node) {
+    LIST_EACH(deliveries, node) {
         list_remove(node);
         free(LIST_OWNER(node, struct timed_delivery, node));
     }
+}
+
+static void free_deliveries(struct timed *t)
+{
+    free_list(&t->retries);
+    free_list(&t->parked);
     LIST_EACH(&t->slots, node) {
         list_remove(node);
         timed_slot_free(LIST_OWNER(node, struct timed_slot, node));
@@ -380,12 +391,14 @@ static err_t timed_free(struct broker *b, bool synced)
 
 static void hold_waiting(struct broker *b)
 {
-    const struct timed *t = feature_timed(b);
+    struct timed *t = feature_timed(b);
     if (count_stranded(b)) store_hold_queue_backlog(b->store, "a timer message", SLICE(TIMER_TOPIC), 0, 0);
     if (!t || !store_max_offset(b->store, SLICE(TIMER_TOPIC), 0)) return;
     struct timers_needs needs = timers_needs(t->timers);
-    store_hold_log(b->store, "a timer message or a pop's invisible time", needs.log_offset);
-    store_hold_message(b->store, "a timer message", SLICE(TIMER_TOPIC), 0, needs.queue_offset);
+    store_hold_waiting(b->store, "a timer message or a pop's invisible time",
+                       &(struct waiting_queue){SLICE(TIMER_TOPIC), 0, needs.queue_offset, needs.log_offset});
+    bool is_saved = t->ready && has_caught_up(t) && t->delivered_log <= t->replay_from && t->came_from < t->replay_from && !t->on_their_way;
+    if (!is_saved && store_hold_replay(b->store, "the unsaved progress of timer messages", t->replay_from) && t->ready) timed_changed(t);
 }
 
 const struct feature timed_feature = {

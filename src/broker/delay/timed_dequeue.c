@@ -36,10 +36,13 @@ static struct timer_unit unit_at(const struct timed_slot *s, size_t i)
 
 static size_t unit_count(const struct timed_slot *s) { return s->units.n / sizeof(struct timer_unit); }
 
+static void recount_deletes(struct timed *t, struct timed_slot *s);
+
 static void slot_may_end(struct timed_slot *s)
 {
     struct timed *t = s->timed;
     if (!s->all_sent || s->outstanding) return;
+    recount_deletes(t, s);
     timers_clear(t->timers, s->slot_ms, false);
     list_remove(&s->node);
     timed_slot_free(s);
@@ -220,7 +223,7 @@ static bool get_record(struct timed *t, const struct timer_unit *u, struct pinne
 {
     struct store *s = t->broker->store;
     *record = (struct pinned){.bytes = {NULL, 0}};
-    err_t e = local_record_at(s, u->log_offset, record);
+    err_t e = store_record_at(s, u->log_offset, record);
     bool cold = e && store_is_cold(s);
     err_free(e);
     return !cold;
@@ -254,6 +257,7 @@ void timed_deliver_now(struct timed *t, const struct timer_unit *u, int64_t queu
 static void wait_for_disk(struct timed *t)
 {
     t->dequeue_fetches = FETCH_RUNS;
+    t->dequeue_fetch.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
     disk_wait(t->broker, &t->dequeue_fetch);
 }
 
@@ -261,6 +265,7 @@ void timed_dequeue_fetched(struct disk_wait *w, bool stopping)
 {
     struct timed *t = LIST_OWNER(w, struct timed, dequeue_fetch);
     t->dequeue_fetches = FETCH_NONE;
+    if (!stopping && tier_read_has_failed(t->broker)) t->tier_fails = true;
     if (!stopping) timed_wake(t, 0);
 }
 
@@ -375,10 +380,51 @@ static void recount_deletes(struct timed *t, struct timed_slot *s)
     }
 }
 
+/* Returns whether the last read needs a failing tier, and need not be waited for. */
+static bool skips_tier(struct timed *t)
+{
+    if (!t->tier_fails || t->parked_count >= TIMED_PARKED_MAX || !store_needs_tier(t->broker->store)) return false;
+    store_forget_cold(t->broker->store);
+    return true;
+}
+
+/* One lost object must not keep the messages of the others, so a failed one goes to the end. */
+static void parked_fetched(struct disk_wait *w, bool stopping)
+{
+    struct timed *t = LIST_OWNER(w, struct timed, parked_fetch);
+    t->parked_fetches = FETCH_NONE;
+    if (stopping) return;
+    if (tier_read_has_failed(t->broker)) {
+        struct list_node *first = list_first(&t->parked);
+        list_remove(first);
+        list_add(&t->parked, first);
+    }
+    timed_wake(t, 0);
+}
+
+void timed_retry_parked(struct timed *t)
+{
+    while (t->parked_count && t->parked_fetches == FETCH_NONE && list_empty(&t->retries) && !timed_slice_is_used_up(t)) {
+        struct timed_delivery *d = LIST_OWNER(list_first(&t->parked), struct timed_delivery, node);
+        struct pinned record;
+        if (!collect_deletes(t, d->slot) || !get_record(t, &d->unit, &record)) {
+            t->parked_fetches = FETCH_RUNS;
+            t->parked_fetch.go_on = parked_fetched;
+            disk_wait(t->broker, &t->parked_fetch);
+            return;
+        }
+        list_remove(&d->node);
+        t->tier_fails = --t->parked_count > 0;
+        if (!is_deleted(d->slot, record.bytes)) send(t, d, record.bytes);
+        else delivery_end(d);
+        if (record.bytes.n) pin_release(&record);
+    }
+}
+
 /* False: it cannot go on now. */
 static bool send_slot(struct timed *t, struct timed_slot *s)
 {
-    if (!collect_deletes(t, s)) {
+    if (!collect_deletes(t, s) && !skips_tier(t)) {
         wait_for_disk(t);
         return false;
     }
@@ -387,14 +433,20 @@ static bool send_slot(struct timed *t, struct timed_slot *s)
         struct pinned record;
         if (u.flags & TIMER_DELETES && !(u.flags & TIMER_ROLLS)) continue;
         if (timed_slice_is_used_up(t) || !list_empty(&t->retries)) return false;
-        if (!get_record(t, &u, &record)) {
+        if (!collect_deletes(t, s) || !get_record(t, &u, &record)) {
+            /* A message and its recall meet in their last slot, so neither may roll late. */
+            if (!(u.flags & TIMER_ROLLS) && skips_tier(t)) {
+                list_add(&t->parked, &delivery_new(t, s, &u)->node);
+                t->parked_count++;
+                t->messages++;
+                continue;
+            }
             wait_for_disk(t);
             return false;
         }
         if (u.flags & TIMER_ROLLS || !is_deleted(s, record.bytes)) send(t, delivery_new(t, s, &u), record.bytes);
         if (record.bytes.n) pin_release(&record);
     }
-    recount_deletes(t, s);
     s->all_sent = true;
     slot_may_end(s);
     return true;

@@ -17,6 +17,7 @@ enum {
     TIMED_SLICE_BYTES = 1 << 20,
     TIMED_LOOKS = 512,               /* messages of the timer topic looked at in one turn */
     TIMED_ON_THEIR_WAY_MAX = 1024,   /* messages that the disk has not confirmed yet: others wait for the same syncs */
+    TIMED_PARKED_MAX = 100000,       /* With more, all timers wait for the tier. */
 };
 
 /* A slot that was taken: its units, newest first. */
@@ -35,7 +36,7 @@ struct timed_slot {
 
 /* A message on its way from the timer topic to where it belongs, or once more into the timer topic. */
 struct timed_delivery {
-    struct list_node node;           /* in `retries`, while it waits there */
+    struct list_node node;           /* in `retries` or `parked`, while it waits there */
     struct list_node in_order;       /* in `immediate` */
     struct timed *timed;
     struct timed_slot *slot;         /* NULL: it was due when it was looked at */
@@ -95,12 +96,19 @@ struct timed {
     size_t on_their_way;
     size_t messages, bytes;          /* of this turn's slice */
 
+    struct list parked;              /* timed_delivery, which waits for a failing tier while later ones go on */
+    size_t parked_count;
+    struct disk_wait parked_fetch;
+    enum fetch_state parked_fetches;
+    bool tier_fails;
+
     int64_t moved, offered;          /* see timed_move.h */
     bool is_moving;
 
     struct timer flush;
     struct timer_check prepared;
     int64_t prepared_log;            /* end of the commit log when the flush was prepared; -1: none is */
+    int64_t replay_from;             /* The log_offset of the checkpoint on disk. */
     bool flushing;                   /* it is being written */
     bool changed;                    /* since it was prepared */
     bool flush_fails;
@@ -133,6 +141,8 @@ bool timed_is_behind(const struct timed *t);
 /* A message of the timer topic whose slot was taken before it was looked at. */
 void timed_deliver_now(struct timed *t, const struct timer_unit *u, int64_t queue_offset);
 void timed_retry(struct timed *t);
+/* Delivers the parked messages that the tier has given by now, and fetches the next one. */
+void timed_retry_parked(struct timed *t);
 /* Everything in the wheel is forgotten, and read again from the timer topic. */
 void timed_begin_again(struct timed *t, err_t why);
 void timed_slot_free(struct timed_slot *s);

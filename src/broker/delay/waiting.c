@@ -226,7 +226,7 @@ static size_t read_candidate(struct listing *l, const struct candidate *c)
 {
     struct pinned record;
     struct message m;
-    err_t e = local_record_at(l->broker->store, c->log_offset, &record);
+    err_t e = store_record_at(l->broker->store, c->log_offset, &record);
     if (e) {
         err_drop(e, "a record that is gone is not delivered either");
         return 0;
@@ -280,7 +280,13 @@ static void read_records(struct listing *l, bool is_stopping)
             bytes += read_candidate(l, &candidates[l->next]);
         else if (!find_candidates(l))
             return;
+        if (tier_read_gives_up(l->broker)) {
+            call_fail(l->call, tier_read_error(l->broker));
+            free_listing(l);
+            return;
+        }
         if (store_is_cold(l->broker->store)) {
+            l->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
             disk_wait(l->broker, &l->disk);
             return;
         }

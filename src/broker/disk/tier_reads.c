@@ -58,13 +58,6 @@ err_t tier_read_check_search(const struct store_found *found)
     return err_new(ERR_NOT_AVAILABLE, "incomplete: the key index is behind, or cannot be written");
 }
 
-err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *out)
-{
-    if (log_offset >= store_log_min(store)) return store_record_at(store, log_offset, out);
-    return err_new(ERR_NOT_FOUND, "the commit log no longer has offset %lld",
-                   (long long)log_offset);
-}
-
 static int64_t read_time_against(struct broker *b, const struct group_queue *queue,
                                  int64_t queue_offset, int64_t since_ms)
 {

@@ -38,9 +38,6 @@ void tier_read_prefetch(struct broker *b);
  * found, and otherwise as the remark of the records. */
 err_t tier_read_check_search(const struct store_found *found) MUST_CHECK;
 
-/* As store_record_at(), for a record of a topic that never goes to the tier. */
-err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *out) MUST_CHECK;
-
 /* Finds the store time of the queue's message, to be compared with `since_ms`. If the whole tier
  * is older than that, it is not read, and its messages get some time before `since_ms`.
  * Returns false after a cold read. */

@@ -12,6 +12,7 @@
 
 #include "codec/body/body_lists.h"
 #include "codec/stored/record.h"
+#include "store/keep.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -179,6 +180,12 @@ static void put_store(struct broker *b, struct table *t)
     put(t, "putMessageAverageSize", "%.1f", stored ? (double)bytes / (double)stored : 0);
     put_number(t, "commitLogMinOffset", store_log_min(b->store));
     put_number(t, "commitLogMaxOffset", store_log_max(b->store));
+    struct log_hold holds[KEEPERS];
+    for (size_t i = 0, count = store_list_holds(b->store, holds); i < count; i++) {
+        if (!holds[i].is_blocking) continue;
+        put(t, "commitLogHeldBy", "%s", holds[i].reason);
+        break;
+    }
     put(t, "remainHowManyDataToCommit", "0 B"); /* there is no transient store pool */
     put(t, "remainHowManyDataToFlush", "%lld B", (long long)(store_log_max(b->store) - store_log_flushed(b->store)));
     put(t, "dispatchBehindBytes", "0");   /* queue entries are written in the turn of their messages */

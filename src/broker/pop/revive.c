@@ -500,7 +500,7 @@ static void hold_queue(struct store *store, const struct lease_queue *q)
 
 void pop_hold_waiting(struct broker *b)
 {
-    const struct pop *p = feature_pop(b);
+    struct pop *p = feature_pop(b);
     const struct map_entry *entry;
     if (!p->ready) {
         store_hold_everything(b->store, "the search for popped messages after a start");
@@ -508,6 +508,7 @@ void pop_hold_waiting(struct broker *b)
     }
     for (size_t at = 0; (entry = map_next(&p->leases.queues, &at));)
         hold_queue(b->store, entry->value);
+    if (p->leases.out && store_hold_replay(b->store, "the unsaved state of pops", p->written_log) && !p->changed) rebuild_changed(p);
     order_hold_waiting(&p->order);
     revive_log_hold_waiting(p);
 }

@@ -230,7 +230,7 @@ static bool act(struct transactions *t, struct half *half, enum deed deed)
     struct pinned record;
     struct message m;
     struct half_facts facts;
-    err_t e = local_record_at(b->store, half->log_offset, &record);
+    err_t e = store_record_at(b->store, half->log_offset, &record);
     if (e) {
         bool cold = store_is_cold(b->store);
         err_drop(e, "the half message is read from disk, or logged as lost");
@@ -346,7 +346,7 @@ static void go_on(struct transactions *t)
         }
         if (deed == LEAVE) continue;
         deeds++;
-        if (act(t, half, deed)) continue;
+        if (act(t, half, deed) || tier_read_gives_up(t->broker)) continue;   /* The next round tries again. */
         halves_walk_back(&t->halves, half);
         t->round_disk.go_on = on_fetched;
         t->round_fetches = true;

@@ -2,6 +2,7 @@
 #include "broker/accounts/access.h"
 #include "broker/breaks/breaks.h"
 #include "broker/dedup/dedup.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
@@ -37,15 +38,15 @@ static void count_end(struct transactions *t, const struct ending *end)
     if (end->commits) metric_observe(&t->broker->metrics, METRIC_FINISH_LATENCY, age_ms / 1000, &topic);
 }
 
+static err_t not_found(void) { return err_new(ERR_REFUSED, "Find prepared transaction message failed"); }
+
 static err_t find_record(struct broker *b, int64_t log_offset, struct pinned *record, struct message *m, struct half_facts *facts)
 {
-    /* The tier has no half messages. */
-    err_t e = log_offset < store_log_min(b->store) ? err_new(ERR_NOT_FOUND, "the record has expired")
-                                                   : replicated_client_record_at(b, log_offset, record);
+    err_t e = replicated_client_record_at(b, log_offset, record);
     if (!e && record_read(record->bytes, m) == RECORD_WHOLE && half_facts_read(m, facts)) return NULL;
     if (e) err_drop(e, "the producer gets Apache RocketMQ's error text instead");
     else pin_release(record);
-    return err_new(ERR_REFUSED, "Find prepared transaction message failed");
+    return not_found();
 }
 
 static bool is_late(struct broker *b, const struct end_transaction_header *h,
@@ -171,7 +172,8 @@ static void refuse_end(struct transactions *t, struct call *call, err_t e)
         return;
     }
     err_free(e);
-    transactions_fetch(t, call);
+    if (tier_read_gives_up(t->broker)) call_fail(call, tier_read_error(t->broker));
+    else transactions_fetch(t, call);
 }
 
 /* Ends it, or waits until it is known how. A repeated end is told how it ended. */
@@ -188,6 +190,8 @@ static void end_when_known(struct transactions *t, struct call *call, const stru
         call_fail(call, e);
     } else if (half && half->busy) {
         transactions_later(t, half, call);
+    } else if (!half && m->log_offset < store_log_min(t->broker->store) && outcomes_find(&t->outcomes, facts->first_offset) == OUTCOME_UNKNOWN) {
+        call_fail(call, not_found());   /* Its committed copy may have expired. */
     } else if (!half) {
         bool commits = h->commit_or_rollback == SYS_FLAG_TRANSACTION_COMMIT;
         transactions_answer_ended(t, call, m, facts, commits);
@@ -230,12 +234,7 @@ void handle_end_transaction(struct broker *b, struct call *call)
     } else if (!feature_transactions(b)->ready) {
         transactions_later(feature_transactions(b), NULL, call);
     } else if ((e = find_record(b, h.commit_log_offset, &record, &m, &facts))) {
-        if (!store_is_cold(b->store)) {
-            call_fail(call, e);
-            return;
-        }
-        err_free(e);
-        transactions_fetch(feature_transactions(b), call);
+        refuse_end(feature_transactions(b), call, e);
     } else {
         e = check(&h, &m, &facts);
         if (!e && replicated_is_on(b)) e = check_key(&h, &facts);

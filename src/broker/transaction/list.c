@@ -1,6 +1,5 @@
 /* What tools ask about transactions, and do to them. */
 #include "broker/accounts/access.h"
-#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
@@ -42,7 +41,7 @@ static bool show(struct broker *b, const struct half *half, const struct open_tr
     struct pinned record;
     struct message m;
     struct half_facts facts;
-    err_t e = local_record_at(b->store, half->log_offset, &record);
+    err_t e = store_record_at(b->store, half->log_offset, &record);
     if (e) {
         err_free(e);   /* gone or damaged: the next round says so */
         return !store_is_cold(b->store);

@@ -13,6 +13,8 @@
 #include "codec/transaction_owner.h"
 #include "store/hold.h"
 #include "store/replica.h"
+#include "store/tier.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -417,7 +419,7 @@ static void look(struct lookup *l)
     l->places &= l->places - 1;
     struct store_find f = {
         .topic = topic[l->place], .key = l->key, .begin_ms = 0, .end_ms = INT64_MAX, .max = FIND_MAX,
-        .is_local = true,   /* The half message holds the log, and its copy comes after it. */
+        .is_local = l->log_offset >= store_log_min(l->t->broker->store),   /* The copy comes after the half message. */
     };
     store_find(l->t->broker->store, &f, on_found, l);
 }
@@ -604,16 +606,33 @@ static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, i
     if (slice_eq(topic, HALF_TOPIC)) transactions_arrived(feature_transactions(b));
 }
 
+/* An op record stays as long as a half message that it names, which a start would take for open. */
+static void hold_ops(struct transactions *t)
+{
+    struct store *s = t->broker->store;
+    int64_t half_min = 0;
+    if (store_tier_status(s).state == TIER_OFF) return;
+    if (!store_try_min_offset(s, HALF_TOPIC, 0, &half_min)) store_forget_cold(s);
+    if (half_min >= t->tier_pending.half_offset) {
+        t->tier_op_offset = t->tier_pending.op_offset;
+        t->tier_pending = t->committed;
+    }
+    store_hold_waiting(s, NULL, &(struct waiting_queue){OP_TOPIC, 0, t->tier_op_offset, INT64_MAX});
+}
+
 /* The producer's commit names the first copy of a half message, not the one of the last check. */
 static void hold_waiting(struct broker *b)
 {
-    const struct transactions *t = feature_transactions(b);
+    struct transactions *t = feature_transactions(b);
     int64_t first = t->ready ? t->halves.next : 0;
     LIST_EACH(&t->halves.open, node) {
         const struct half *half = LIST_OWNER(node, struct half, node);
         if (half->first_offset < first) first = half->first_offset;
     }
-    store_hold_message(b->store, "an open transaction", HALF_TOPIC, 0, first);
+    /* Without the key index, a start searches the local log for commits. */
+    if (!b->cfg->store.index) store_hold_message(b->store, "an open transaction", HALF_TOPIC, 0, first);
+    store_hold_waiting(b->store, "an open transaction", &(struct waiting_queue){HALF_TOPIC, 0, first, INT64_MAX});
+    hold_ops(t);
 }
 
 static void count_blockers(struct broker *b, struct drain_blockers *tally)

@@ -81,6 +81,8 @@ struct transactions {
     struct sent_check sent_checks[SENT_CHECKS_MAX]; /* a ring */
     size_t sent_check_count;
     struct transaction_progress reached, committed;
+    struct transaction_progress tier_pending;   /* Its op_offset becomes the next field once the earlier half messages are gone. */
+    int64_t tier_op_offset;
 };
 
 /* Whether the half message, or the one that this is a copy of, is neither committed nor rolled back. */

@@ -17,6 +17,7 @@ struct cutoff {
     int64_t unconsumed_from; /* but stay from this queue offset on. INT64_MAX: none stays. */
     int64_t log_floor;       /* Records below this log offset exceed the size limit. */
     uint8_t retention_class; /* Records of one class tend to expire together. */
+    bool is_of_waiting;      /* Instead, records expire if they lie below both offsets. */
 };
 
 /* Returns whether a record has expired. `queue_end` is the offset after its last message. For a run
@@ -24,6 +25,8 @@ struct cutoff {
 static inline bool cutoff_expires(const struct cutoff *cutoff, int64_t log_offset, int64_t store_ms,
                                   int64_t queue_end)
 {
+    if (cutoff->is_of_waiting)
+        return log_offset < cutoff->log_floor && queue_end <= cutoff->unconsumed_from;
     return log_offset < cutoff->log_floor ||
            (store_ms < cutoff->before_ms && queue_end <= cutoff->unconsumed_from);
 }

@@ -19,7 +19,7 @@ struct held_message {
     int64_t queue_offset;
     int64_t tier_end; /* If the tier has the message: where the queue ends there; else 0. */
     int64_t entry;    /* Set by the worker. */
-    bool is_backlog;
+    bool is_backlog, is_waiting;
 };
 
 static int64_t lower(int64_t a, int64_t b)
@@ -46,6 +46,7 @@ void store_on_cleaning(struct store *s, void (*list)(void *ctx), void *ctx)
     holds->list = list;
     holds->ctx = ctx;
     holds->knows_floors = false;
+    waiting_done(&holds->waiting);
     holds->from = holds->settled.from = commit_log_first(&s->log);
 }
 
@@ -97,6 +98,26 @@ void store_hold_queue_backlog(struct store *s, const char *kind, struct slice to
 {
     struct held_message message = {.kind = kind, .queue_offset = queue_offset, .is_backlog = true};
     add_message(s, topic, queue_id, message);
+}
+
+void store_hold_waiting(struct store *s, const char *kind, const struct waiting_queue *queue)
+{
+    struct hold_round *round = &s->cleaning.holds.round;
+    if (s->tier) waiting_add(&s->cleaning.holds.waiting, queue);
+    if (!kind) return;
+    struct held_message message = {
+        .kind = kind, .queue_offset = queue->queue_offset, .is_waiting = true};
+    add_message(s, queue->topic, queue->queue_id, message);
+    if (queue->log_offset >= (round->waiting_kind ? round->waiting_from : INT64_MAX)) return;
+    round->waiting_kind = kind;
+    round->waiting_from = queue->log_offset;
+}
+
+bool store_hold_replay(struct store *s, const char *kind, int64_t log_offset)
+{
+    if (!s->tier) return false;
+    store_hold_log(s, kind, higher(log_offset, 0));
+    return log_offset / s->options.log_file_bytes < s->visible / s->options.log_file_bytes;
 }
 
 static bool was_popped_in_time(struct holds *holds, const struct in_flight *messages)
@@ -177,6 +198,7 @@ void holds_start(struct store *s)
 void holds_done(struct holds *holds)
 {
     buf_done(&holds->round.messages);
+    waiting_done(&holds->waiting);
     map_done_with(&holds->floors, free);
     map_done_with(&holds->popped_ends, free);
 }
@@ -210,6 +232,8 @@ void holds_prepare(struct store *s)
     bool has_full_file = s->log.written - commit_log_first(&s->log) >= s->options.log_file_bytes;
     if (has_full_file || s->cleaning.offload || !retention_is_empty(&s->cleaning.retention)) {
         list_waiting(holds);
+        waiting_end_list(&holds->waiting, round->sample.log_end, store_log_final(s));
+        round->tier_log_end = s->tier ? tier_log_end(s) : -1;
     } else {
         round->sample.from = commit_log_first(&s->log);
     }
@@ -255,14 +279,19 @@ int64_t holds_resolve(struct store *s, int64_t backlog_floor, bool is_short_of_s
     if (round->backlog_kind)
         store_hold_log(s, round->backlog_kind, higher(round->backlog_from, backlog_floor));
     round->upload_limit = round->sample.from;
+    if (round->waiting_kind)
+        store_hold_log(s, round->waiting_kind, higher(round->waiting_from, round->tier_log_end));
+    round->ends_with_upload = round->sample.from < round->upload_limit;
     for (size_t i = 0; i < count; i++) {
         struct held_message *message = &messages[i];
         int64_t log_offset = locate_outside_tier(s, message);
         if (message->is_backlog) log_offset = higher(log_offset, backlog_floor);
-        if (message->kind != in_flight_kind)
-            round->upload_limit = lower(round->upload_limit, log_offset);
+        if (message->is_waiting) log_offset = higher(log_offset, round->tier_log_end);
+        bool ends_with_upload = message->is_waiting || message->kind == in_flight_kind;
+        if (!ends_with_upload) round->upload_limit = lower(round->upload_limit, log_offset);
         if (log_offset >= round->sample.from) continue;
         round->sample.from = log_offset;
+        round->ends_with_upload = ends_with_upload;
         round->is_by_pop = message->kind == in_flight_kind;
         snprintf(round->holder, sizeof round->holder,
                  "%s (topic %.*s, queue %d, offset %" PRId64 ")", message->kind,
@@ -308,9 +337,9 @@ void holds_apply(struct store *s)
     struct cleaning *c = &s->cleaning;
     struct holds *holds = &c->holds;
     struct hold_round *round = &holds->round;
-    /* The upload of its file ends the hold of a popped message. */
-    if (round->is_by_pop && round->sample.from >= tier_log_end(s) && !c->rules.drops_not_uploaded)
-        c->was_held = false;
+    bool awaits_upload = s->tier && round->ends_with_upload &&
+                         round->sample.from >= round->tier_log_end && !c->rules.drops_not_uploaded;
+    if (awaits_upload) c->was_held = false;
     if (round->is_listed) {
         holds->from = lower(round->sample.from, round->ceiling);
         if (round->is_final) holds->settled = round->sample;
@@ -320,6 +349,7 @@ void holds_apply(struct store *s)
         holds->pending.from = lower(holds->pending.from, round->sample.from);
     }
     c->kept_from[KEEPER_WAITING_MESSAGES] = has_lapsed(s) && !holds->list ? INT64_MAX : holds->from;
+    if (awaits_upload) c->kept_from[KEEPER_WAITING_MESSAGES] = round->upload_limit;
     keep_readable(s);
     report_blocking(s);
     buf_done(&round->messages);

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/map.h"
+#include "store/cleaning/waiting.h"
 
 struct store;
 
@@ -23,10 +24,14 @@ struct hold_round {
     int64_t backlog_from;
     const char *recent_kind; /* NULL if store_hold_recent() was not called. */
     int64_t recent_from;
+    const char *waiting_kind; /* NULL if store_hold_waiting() has named no log offset. */
+    int64_t waiting_from;
+    int64_t tier_log_end; /* -1 without a tier. */
     int64_t upload_limit; /* As sample.from, without the messages that the tier can hold. */
     int64_t ceiling;      /* From earlier samples, or from the leader. */
     char holder[HOLDER_TEXT_BYTES];
     bool is_listed, is_final, is_by_pop;
+    bool ends_with_upload; /* The tier can take over from the holder. */
 };
 
 struct holds {
@@ -45,6 +50,7 @@ struct holds {
 
     struct map floors; /* queue_key() -> int64_t; see holds_queue_floor() */
     bool knows_floors;
+    struct waiting_lists waiting;
 
     bool may_lapse;
     int64_t told_ms, told_log_end;

@@ -9,7 +9,7 @@
 
 /* One entry. The first item of each record stands for its bytes. */
 struct item {
-    int64_t log_offset, queue_offset;
+    int64_t log_offset, queue_offset, tag_hash;
     uint32_t topic, size, object, position;
     uint32_t at; /* In `records`. */
     bool is_needed;
@@ -95,6 +95,7 @@ static bool list_queue(struct repack *r, struct segment_source *source, uint32_t
            (result = segment_next(source, &cursor, &found)) == SEGMENT_FOUND) {
         struct item item = {found.entry.log_offset,
                             found.entry.queue_offset,
+                            found.entry.tag_hash,
                             topic,
                             (uint32_t)found.entry.size,
                             found.object,
@@ -168,6 +169,7 @@ static bool add_record(struct repack *r, size_t first)
     while (own < end && !slice_eq(topic_name(r, item_at(r, own)->topic), m.topic))
         own++;
     part_add_record(&r->part, bytes.p, &m, own < end ? item_at(r, own)->queue_offset : -1);
+    part_record_at(&r->part, part_record_count(&r->part) - 1)->tag_hash = record->tag_hash;
     for (size_t i = first; i < end; i++) {
         const struct item *item = item_at(r, i);
         if (i != own)

@@ -1,6 +1,7 @@
 /* queue.c: reads runs of a queue's messages or entries from the tier. */
 #include "store/tier/read/state.h"
 
+#include "base/clamped.h"
 #include "store/tier/segment/builder.h"
 #include "store/tier/segment/layout.h"
 
@@ -144,6 +145,10 @@ size_t tier_read_entries(struct store *s, const struct tier_range *range, int64_
     while (count < max && (result = queue_walk_next(&walk, &found)) == SEGMENT_FOUND) {
         const struct queue_entry *e = &found.entry;
         out[count++] = (struct store_entry){e->queue_offset, e->log_offset, e->size, e->tag_hash};
+        /* The due time is missing if the local entry was lost, or kept it in a ConsumeQueueExt. */
+        if (e->tag_hash > 0 || !slice_eq(range->queue.topic, SLICE(DELAY_LEVELS_TOPIC))) continue;
+        int64_t delay_ms = delay_levels_ms(&s->options.delay_levels, range->queue.queue_id + 1);
+        out[count - 1].tag_hash = clamped_plus(e->store_ms, delay_ms);
     }
     if (!count) tier_access_end(&walk.access, result);
     return count;

@@ -62,11 +62,12 @@ static struct slice view(struct scan *scan, size_t size)
     return slice_of(rest.p, scan->error ? 0 : size);
 }
 
-/* Their waiting messages hold the local log (S31), and the state topic has passwords. */
+/* Their readers hold the local log (S31), and the state topic has passwords. */
 bool builder_skips_topic(struct slice topic)
 {
-    return slice_starts(topic, SLICE("rmq_sys_")) || slice_starts(topic, SLICE("RMQ_SYS_TRANS_")) ||
-           slice_eq(topic, SLICE(DELAY_LEVELS_TOPIC));
+    bool is_internal =
+        slice_starts(topic, SLICE("rmq_sys_")) || slice_starts(topic, SLICE("RMQ_SYS_TRANS_"));
+    return is_internal && !waiting_is_topic(topic);
 }
 
 static void add_record(struct part *part, struct slice bytes, const struct message *m)

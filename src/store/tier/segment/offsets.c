@@ -110,7 +110,7 @@ static void correct_entries(struct check *c, const struct part *part,
     size_t count = part_entry_count(queue);
     for (size_t i = 0; i < count && !c->error; i++) {
         struct part_entry *entry = part_entry_at(queue, i);
-        const struct part_record *record = part_record_at(part, entry->record);
+        struct part_record *record = part_record_at(part, entry->record);
         struct queue_entry stated = {.log_offset = part->log_start + record->log_position,
                                      .size = (int32_t)record->size,
                                      .count = record->messages,
@@ -119,6 +119,10 @@ static void correct_entries(struct check *c, const struct part *part,
         c->records_left = count - i;
         entry->queue_offset = find_offset(c, &stated, i + 1 < count ? entry[1].queue_offset : -1);
         if (entry->queue_offset >= 0) c->next_offset = entry->queue_offset + stated.count;
+        if (!slice_eq(queue->topic, SLICE(DELAY_LEVELS_TOPIC))) continue;
+        /* Only the entry has the due time, because messageDelayLevel may have changed. */
+        struct queue_entry local = entry_at(c, entry->queue_offset);
+        record->tag_hash = points_to(local, &stated) ? local.tag_hash : 0;
     }
 }
 

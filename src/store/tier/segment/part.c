@@ -159,7 +159,7 @@ static void mark_expired(struct part *part, const struct part_queue *queue)
         int64_t end = is_in_queue(part, queue, entry) ? entry->queue_offset + record->messages : 0;
         record->has_expired = cutoff_expires(&queue->cutoff, part->log_start + record->log_position,
                                              record->store_ms, end);
-        part->has_expired_records |= record->has_expired;
+        part->has_expired_records |= record->has_expired && !queue->cutoff.is_of_waiting;
         if (!record->has_expired && end) return;
     }
 }

@@ -24,7 +24,7 @@ struct part_record {
     const uint8_t *bytes;
     int64_t store_ms;
     uint32_t log_position, size;
-    int32_t tag_hash;
+    int64_t tag_hash; /* On a delay level, the due time. */
     uint32_t object, position, entry;
     uint16_t messages;
     bool has_expired, is_kept, is_in_own_queue;

@@ -238,7 +238,7 @@ static void write_entries(struct writer *w, const struct part *part, const struc
         uint8_t *row = buf_take(next_row(w), PART_ENTRY_BYTES);
         put_be64(row, (uint64_t)entry->queue_offset);
         put_be64(row + 8, (uint64_t)record->store_ms);
-        put_be64(row + 16, (uint64_t)(int64_t)record->tag_hash);
+        put_be64(row + 16, (uint64_t)record->tag_hash);
         put_be32(row + 24, record->log_position);
         put_be32(row + 28, record->size);
         put_be32(row + 32, record->messages);

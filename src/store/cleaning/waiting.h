@@ -1,0 +1,36 @@
+/* waiting.h: the tier's retention for timers, delay levels and transactions (invariant T12).
+ *
+ * Their records expire when they no longer wait, whatever their age. A round's list counts once the
+ * log is final as far as it reached then, because a crash can take back later deliveries.
+ * Thread: the store's loop. */
+#ifndef SKYLARK_STORE_CLEANING_WAITING_H
+#define SKYLARK_STORE_CLEANING_WAITING_H
+
+#include "base/map.h"
+#include "store/cleaning/cutoff.h"
+
+struct waiting_queue;
+
+/* Starts zeroed. Each map leads from queue_key() to a struct cutoff. */
+struct waiting_lists {
+    struct map listed, pending, settled;
+    int64_t pending_log_end;
+};
+
+/* Returns whether the topic is one of those. Thread: any. */
+bool waiting_is_topic(struct slice topic);
+
+/* Adds a queue to this round's list. */
+void waiting_add(struct waiting_lists *lists, const struct waiting_queue *queue);
+
+/* Ends this round's list, and settles those that have become final. */
+void waiting_end_list(struct waiting_lists *lists, int64_t log_end, int64_t log_final);
+
+/* Returns the queue's cutoff. Nothing expires of a queue that is not in the settled list. */
+struct cutoff waiting_cutoff(const struct waiting_lists *lists, struct slice topic,
+                             int32_t queue_id);
+
+/* Releases the lists, and leaves them zeroed. */
+void waiting_done(struct waiting_lists *lists);
+
+#endif

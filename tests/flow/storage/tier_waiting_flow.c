@@ -1,0 +1,180 @@
+/* Timers, delayed messages, transactions and pops whose log files have moved to the tier. */
+#include "flow/consuming/pop_kit.h"
+#include "flow/drain/drain_kit.h"
+#include "flow/storage/tier_kit.h"
+#include "store/tier.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { WAIT_MS = 90000, MARGIN_MS = 4000 };
+
+static const char *const settings[] = {TIER_SETTINGS, "messageDelayLevel=90s", NULL};
+static const char *const rolling[] = {TIER_SETTINGS, "messageDelayLevel=90s",
+                                      "timerRollWindowSlot=40", NULL};
+
+struct waits {
+    int64_t due_ms;
+    struct sent open, rolled_back;
+};
+
+static int64_t now_ms(struct flow *f)
+{
+    return tasks_wall_ms(rpc_tasks(f->loop));
+}
+
+static struct sent send_half(struct flow *f, const char *key)
+{
+    char text[100];
+    struct send_header half = flow_send_fields("Half", 0);
+    snprintf(text, sizeof text, "TRAN_MSG=true;PGROUP=P;UNIQ_KEY=%s", key);
+    half.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    half.properties = flow_properties(text);
+    return flow_send_header(f, REQUEST_SEND_MESSAGE, &half, slice_text(key));
+}
+
+static int32_t end_half(struct flow *f, const struct sent *sent, int32_t outcome)
+{
+    struct end_transaction_header end = {.producer_group = SLICE("P"),
+                                         .commit_log_offset = strtoll(sent->msg_id + 16, NULL, 16),
+                                         .tran_state_table_offset = sent->queue_offset,
+                                         .commit_or_rollback = outcome,
+                                         .msg_id = SLICE("id")};
+    return flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &end, NULL, NULL);
+}
+
+static void send_timer(struct flow *f, int64_t due_ms, const char *property, const char *key)
+{
+    char text[100];
+    snprintf(text, sizeof text, "TIMER_DELIVER_MS=%lld;%s=%s", (long long)due_ms, property, key);
+    EXPECT_EQ(flow_send(f, "Timer", 0, text, key).code, 0);
+}
+
+/* Returns when one message of each kind waits, and only the tier has them. */
+static struct waits begin_waits(struct flow *f)
+{
+    struct waits w = {now_ms(f) + WAIT_MS};
+    send_timer(f, w.due_ms, "UNIQ_KEY", "timer");
+    send_timer(f, w.due_ms, "UNIQ_KEY", "recalled");
+    send_timer(f, w.due_ms, "TIMER_DEL_UNIQKEY", "recalled");
+    EXPECT_EQ(flow_send(f, "Level", 0, "DELAY=1", "level").code, 0);
+    w.open = send_half(f, "open");
+    w.rolled_back = send_half(f, "rolled-back");
+    EXPECT_EQ(end_half(f, &w.rolled_back, SYS_FLAG_TRANSACTION_ROLLBACK), 0);
+    flow_send(f, "T", 0, "", "popped");
+    struct pop_header pop = pop_fields(f);
+    pop.invisible_time = WAIT_MS;
+    EXPECT_EQ(pop_with(f, &pop).count, 1);
+    tiered_push_out(f);
+    return w;
+}
+
+static void expect_each_once(struct flow *f)
+{
+    EXPECT_TEXT(pair_bodies(f, "Timer"), "timer");
+    EXPECT_TEXT(pair_bodies(f, "Level"), "level");
+    EXPECT_TEXT(pair_bodies(f, "Half"), "open");
+}
+
+static void finish_waits(struct flow *f, const struct waits *w)
+{
+    EXPECT(end_half(f, &w->rolled_back, SYS_FLAG_TRANSACTION_COMMIT) != 0);
+    EXPECT_EQ(end_half(f, &w->open, SYS_FLAG_TRANSACTION_COMMIT), 0);
+    struct popped popped = pop_once(f);
+    EXPECT_EQ(popped.count, 1);
+    EXPECT_EQ(pop_ack(f, "G", &popped.messages[0]), 0);
+    expect_each_once(f);
+}
+
+static void expect_on_time(struct flow *f, const struct waits *w)
+{
+    tiered_push_out(f);
+    sim_run_for(f->sim, w->due_ms - MARGIN_MS - now_ms(f));
+    EXPECT_EQ(pair_bodies(f, "Timer").n + pair_bodies(f, "Level").n + pop_once(f).count, 0);
+    sim_run_for(f->sim, 2 * (int64_t)MARGIN_MS);
+    finish_waits(f, w);
+}
+
+static struct flow *start(const char *const *keys)
+{
+    tiered_begin();
+    return flow_start(keys);
+}
+
+static void stop(struct flow *f)
+{
+    flow_stop(f);
+    tiered_end();
+}
+
+TEST(tier_waiting, each_kind_comes_once_and_on_time_across_crashes)
+{
+    for (int rolls = 0; rolls < 2; rolls++) {
+        struct flow *f = start(rolls ? rolling : settings);
+        struct waits w = begin_waits(f);
+        flow_crash(f);
+        expect_on_time(f, &w);
+        tiered_push_out(f);
+        flow_crash(f);
+        sim_run_for(f->sim, MARGIN_MS);
+        expect_each_once(f);
+        stop(f);
+    }
+}
+
+TEST(tier_waiting, they_outlive_the_retention_and_leave_the_tier_when_they_are_done)
+{
+    static const char *const keys[] = {TIER_SETTINGS, "messageDelayLevel=90s",
+                                       "tieredStoreFileReservedTime=0", NULL};
+    struct flow *f = start(keys);
+    struct waits w = begin_waits(f);
+    expect_on_time(f, &w);
+    sim_run_for(f->sim, WAIT_MS);
+    tiered_push_out(f);
+    sim_run_for(f->sim, WAIT_MS);
+    EXPECT_EQ(store_tier_status(f->broker->store).segments, 0);
+    stop(f);
+}
+
+TEST(tier_waiting, a_new_leader_that_never_had_their_files_delivers_them)
+{
+    tiered_begin();
+    struct managed *m = retiring_cluster(1, 3, settings);
+    struct waits w = begin_waits(managed_flow(m, A));
+    for (struct managed_replica *r = m->replicas[A]; r < m->replicas[A] + m->size; r++) {
+        if (r == managed_leader(m, A)) continue;
+        EXPECT(!tiered_has_first_file(&r->flow));
+        managed_kill_replica(r);
+        sim_fs_restart(r->flow.disk);
+        pair_wipe(&r->flow);
+        managed_start(m, A);
+    }
+    managed_fail_over(m, A);
+    expect_on_time(managed_flow(m, A), &w);
+    managed_fail_over(m, A);
+    sim_run_for(m->sim, MARGIN_MS);
+    expect_each_once(managed_flow(m, A));
+    managed_free(m);
+    tiered_end();
+}
+
+TEST(tier_waiting, an_outage_delays_them_but_not_local_timers)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct flow *f = start(settings);
+        struct waits w = begin_waits(f);
+        tiered_link.is_down = true;
+        sim_run_for(f->sim, WAIT_MS);
+        EXPECT_EQ(end_half(f, &w.open, SYS_FLAG_TRANSACTION_COMMIT), RESPONSE_SERVICE_NOT_AVAILABLE);
+        flow_send(f, "Local", 0, "TIMER_DELAY_SEC=1", "local");
+        sim_run_for(f->sim, MARGIN_MS);
+        EXPECT_TEXT(pair_bodies(f, "Local"), "local");
+        EXPECT_EQ(pair_bodies(f, "Timer").n, 0);
+        if (restarts) flow_restart(f);
+        tiered_link.is_down = false;
+        sim_run_for(f->sim, 40000);
+        finish_waits(f, &w);
+        EXPECT_TEXT(pair_bodies(f, "Local"), "local");
+        stop(f);
+    }
+}
