@@ -132,15 +132,6 @@ void capture_point(struct backup_writer *w)
     if (s->has_news || w->files.has_staged) start_encoding(w);
 }
 
-static void set_oldest(struct backup_point *point, const struct backup_point *oldest)
-{
-    point->oldest = oldest->number;
-    point->oldest_ms = oldest->time_ms;
-    point->oldest_tier = oldest->tier;
-    for (int i = 0; i < BACKUP_STREAMS; i++)
-        point->streams[i].kept = oldest->streams[i].first;
-}
-
 /* Returns false if the point would equal the one before. */
 static bool complete_point(struct backup_writer *w)
 {
@@ -158,9 +149,9 @@ static bool complete_point(struct backup_writer *w)
     if (s->has_news && s->captured_ms > next->time_ms) next->time_ms = s->captured_ms;
     /* A point that repeats the only one left replaces it, or else expiry would never end. */
     if (!s->newest.number || (!s->has_news && oldest->number == s->newest.number)) {
-        set_oldest(next, next);
+        expiry_set_oldest(next, next);
     } else if (expires) {
-        set_oldest(next, oldest);
+        expiry_set_oldest(next, oldest);
     }
     backup_point_prune_runs(next);
     return true;

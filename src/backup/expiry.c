@@ -20,7 +20,9 @@ static void on_searched(struct point_search *search, err_t e)
 {
     struct expiry *x = LIST_OWNER(search, struct expiry, search);
     err_drop(e, "the next round searches again");
-    backup_point_copy(&x->oldest, &search->found);
+    /* Points that were deleted during a stall must expire with the next commit. */
+    if (search->found.number || x->oldest.number > x->view.oldest)
+        backup_point_copy(&x->oldest, &search->found);
     backup_point_done(&search->found);
     x->is_running = false;
 }
@@ -128,4 +130,52 @@ void expiry_start(struct backup_writer *w)
     backup_point_copy(&x->view, &w->session.newest);
     x->stream = BACKUP_POINTS; /* They go before their data. */
     list_more(w, NULL);
+}
+
+void expiry_set_oldest(struct backup_point *point, const struct backup_point *oldest)
+{
+    point->oldest = oldest->number;
+    point->oldest_ms = oldest->time_ms;
+    point->oldest_tier = oldest->tier;
+    for (int i = 0; i < BACKUP_STREAMS; i++)
+        point->streams[i].kept = oldest->streams[i].first;
+}
+
+/* --- a full bucket --- */
+
+/* One listing may succeed at the end of an outage. After two, it is the uploads that are refused. */
+static void on_stall_checked(void *ctx, struct bucket_reply *reply)
+{
+    struct backup_writer *w = ctx;
+    struct session *s = &w->session;
+    struct expiry *x = &s->expiry;
+    x->is_running = false;
+    if (!x->stall_check_ms) return;
+    x->stall_check_ms = tasks_mono_ms(w->tasks) + BACKUP_CHECK_MS;
+    if (bucket_newest_point(reply->bytes) != s->newest.number) return; /* BK3 */
+    if (!x->stall_checks++ || w->is_expiry_paused) return;
+    if (x->oldest.number > s->newest.oldest) {
+        expiry_set_oldest(&s->newest, &x->oldest);
+        x->wants_sweep = true;
+    }
+    store_tier_pin(w->store, s->newest.oldest_tier);
+    expiry_start(w);
+}
+
+void expiry_watch_stall(struct backup_writer *w)
+{
+    struct session *s = &w->session;
+    struct expiry *x = &s->expiry;
+    int64_t now_ms = tasks_mono_ms(w->tasks);
+    bool is_owner = s->phase >= PHASE_IDLE && s->newest.number && s->newest.owner == s->next.owner;
+    if (!is_owner || !bucket_problem(w->bucket) || w->options.host->refusal(w->options.ctx)) {
+        x->stall_check_ms = x->stall_checks = 0;
+        return;
+    }
+    if (!x->stall_check_ms) x->stall_check_ms = now_ms + BACKUP_CHECK_MS;
+    if (x->is_running || now_ms < x->stall_check_ms) return;
+    char key[OBJECT_KEY_BYTES];
+    x->is_running = true;
+    backup_directory_key(s->prefix, BACKUP_POINTS, key);
+    bucket_start(w->bucket, &(struct bucket_request){OBJECT_LIST, key, .done = on_stall_checked, w});
 }

@@ -225,6 +225,7 @@ static void on_tick(void *ctx)
     timer_start(w->tasks, &w->tick, TICK_MS);
     writer_step(w);
     w->tick_ms = tasks_mono_ms(w->tasks);
+    expiry_watch_stall(w);
     const char *problem = find_problem(w);
     if (problem && !w->is_problem_logged)
         log_error(

@@ -48,6 +48,8 @@ struct expiry {
     int deletions;
     struct point_search search;
     struct backup_point oldest; /* It becomes the oldest point with the next commit. */
+    int64_t stall_check_ms;     /* Monotonic; 0 while no request fails. */
+    int64_t stall_checks;       /* Listings that have succeeded meanwhile. */
 };
 
 /* One run in a lineage. It is discarded when another writer has interfered. */
@@ -165,6 +167,10 @@ void compacted_done(struct compacted_copy *copy);
 /* Sweeps and looks for expired points, if that is due. Call it only when `newest` was just seen to
  * be the newest point in the bucket. */
 void expiry_start(struct backup_writer *w);
+/* Lets points expire without a commit while the bucket refuses uploads. Call it in each tick. */
+void expiry_watch_stall(struct backup_writer *w);
+/* Makes `point` keep only what `oldest` and the later points need. */
+void expiry_set_oldest(struct backup_point *point, const struct backup_point *oldest);
 void expiry_done(struct expiry *expiry);
 
 #endif

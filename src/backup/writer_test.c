@@ -134,6 +134,41 @@ TEST(writer, a_leader_that_slept_until_its_successors_first_point_expired_delete
     world_end();
 }
 
+static bool has_room(void *quota_bytes, const struct object_call *call)
+{
+    return call->method != OBJECT_PUT || fake_bucket_bytes(test_bucket, "") < *(int64_t *)quota_bytes;
+}
+
+TEST(writer, expired_points_leave_a_bucket_that_is_over_its_quota)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct machine *m = world_begin(1);
+        m->reserved_ms = 100 * (int64_t)EXPIRY_MS;
+        machine_clean_eagerly(m, false);
+        machine_start(m);
+        for (int i = 0; i < 4; i++) {
+            machine_send(m, "Old", 200);
+            world_run(2 * (int64_t)POINT_MS);
+        }
+        int64_t quota_bytes = fake_bucket_bytes(test_bucket, "") * 3 / 4;
+        m->link.admits = has_room;
+        m->link.ctx = &quota_bytes;
+        machine_send(m, "T", 1);
+        if (restarts) {
+            machine_stop_writer(m);
+            machine_start(m);
+        }
+        world_run(EXPIRY_MS);
+        EXPECT(backup_writer_status(m->writer).problem);
+        m->reserved_ms = 0;
+        world_run(2 * (int64_t)EXPIRY_MS);
+        EXPECT(!backup_writer_status(m->writer).problem);
+        machine_expect_exact_backup(m);
+        machine_expect(restored(newest), "T", 0, 1);
+        world_end();
+    }
+}
+
 TEST(writer, after_an_unclean_election_both_histories_can_be_restored)
 {
     struct machine *old = begin_with(10), *leader = replica_of(old, 2);

@@ -90,6 +90,7 @@ room(store
     tier/job.c
     tier/lineage.c
     tier/lookup.c
+    tier/reclaim.c
     tier/repack.c
     tier/rewrite.c
     tier/sweep.c

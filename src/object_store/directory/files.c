@@ -187,6 +187,19 @@ static err_t publish(const struct object_files *files, const char *upload, struc
     }
 }
 
+/* The rest is for manifests and points, which are conditional, and for a log on the same disk. */
+static err_t check_space(const struct object_files *files)
+{
+    enum { FULL_PERCENT = 96 };
+    int32_t percent = 0;
+    err_drop(fs_used_percent(files->fs, files->root, &percent), "the write reports it");
+    if (percent <= FULL_PERCENT) return NULL;
+    return err_new(ERR_DISK_FULL,
+                   "the disk of tieredStoreFilePath is %d percent full: add space, or lower "
+                   "backupReservedTime, or the reserve.time or reserve.bytes of topics",
+                   percent);
+}
+
 static err_t put(const struct object_files *files, struct object_call *call,
                  object_body_reader *read_body, void *ctx)
 {
@@ -197,7 +210,8 @@ static err_t put(const struct object_files *files, struct object_call *call,
     err_t e = fs_open(files->fs, upload.text, FILE_CREATE, &file);
     if (e) return e;
     sweep_uploads(files, upload.text);
-    e = write_body(file, call->body.n, read_body, ctx);
+    if (!call->if_absent) e = check_space(files);
+    if (!e) e = write_body(file, call->body.n, read_body, ctx);
     file_close(file);
     if (!e) e = publish(files, upload.text, call);
     if (e || call->if_absent) err_drop(fs_remove(files->fs, upload.text), "it is swept later");

@@ -25,7 +25,7 @@ struct offload_round {
 
 struct offload {
     struct store *store;
-    char *directory;
+    bool is_directory;
     struct uploader *uploader;
     struct offload_round round;
     int64_t requested_end, wanted_end, leaving_end, goal;
@@ -179,7 +179,7 @@ static void set_goal(struct offload *o)
     int64_t next = next_upload_offset(s);
     o->wanted_end = lower(o->round.wanted_end, last_file_start(c));
     /* A directory may be on the log's own disk, where a file counts twice until it is deleted. */
-    if (o->directory)
+    if (o->is_directory)
         o->wanted_end =
             lower(o->wanted_end, commit_log_first(&s->log) + FILES_AHEAD * c->log_file_bytes);
     int64_t wanted_end = higher(o->wanted_end, o->requested_end);
@@ -238,8 +238,8 @@ struct offload *offload_new(struct store *s, const char *directory)
 {
     struct offload *o = must_alloc(sizeof *o);
     *o = (struct offload){.store = s, .waiting_offset = -1};
-    if (directory && *directory) o->directory = must_strdup(directory);
-    o->uploader = uploader_new(s, o->directory);
+    o->is_directory = directory && *directory;
+    o->uploader = uploader_new(s);
     return o;
 }
 
@@ -256,6 +256,5 @@ bool offload_is_idle(const struct offload *o)
 void offload_free(struct offload *o)
 {
     uploader_free(o->uploader);
-    free(o->directory);
     free(o);
 }

@@ -11,7 +11,7 @@
 
 struct offload;
 
-/* Copies `directory`, which is NULL or empty unless the tier is one. */
+/* `directory` is NULL or empty unless the tier is one. */
 struct offload *offload_new(struct store *s, const char *directory);
 void offload_stop(struct offload *o);
 bool offload_is_idle(const struct offload *o);

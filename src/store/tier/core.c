@@ -88,14 +88,20 @@ static tier_step *choose_task(struct tier *t)
     return follow_owners_if_due(t, now_ms);
 }
 
+void tier_draft_done(struct tier_draft *draft)
+{
+    manifest_unref(&draft->manifest);
+    buf_done(&draft->plain);
+    buf_done(&draft->sealed);
+    buf_done(&draft->table);
+    *draft = (struct tier_draft){0};
+}
+
 static void release_task(struct tier *t)
 {
     manifest_unref(&t->head.manifest);
-    manifest_unref(&t->draft.manifest);
-    buf_done(&t->draft.plain);
-    buf_done(&t->draft.sealed);
-    buf_done(&t->draft.table);
-    t->draft = (struct tier_draft){0};
+    tier_draft_done(&t->draft);
+    tier_reclaim_done(&t->reclaim);
 }
 
 void tier_advance(struct tier *t)

@@ -11,7 +11,7 @@
 #include "store/cleaning/cutoff.h"
 #include "store/recovery/redispatch.h"
 
-enum { TABLES_PER_MANIFEST = 64 };
+enum { TABLES_PER_MANIFEST = 64, TABLES_PER_RECLAIM = 1024 };
 
 /* A truncation can still undo a deletion above the final offset (S26). */
 static bool is_deleted(const struct tier *t, const struct manifest *m,
@@ -288,7 +288,9 @@ static void load_next_table(struct tier *t)
     bool has_more = draft->segment < m->segment_count;
     if (!has_more || !draft->tables_left--) {
         if (has_more) t->expiry_due_ms = 0;
-        if (draft->only_hides)
+        if (draft->after_expiry)
+            draft->after_expiry(t);
+        else if (draft->only_hides)
             tier_install_hidden(t);
         else if (draft->cutoff_version != cutoff_version(t->store))
             tier_finish_task(t); /* A rule was raised while the tables were read. */
@@ -308,7 +310,7 @@ static void on_drafted(struct tier *t)
         tier_copy_hidden(t, t->draft.manifest);
     else
         tier_drop_deleted_topics(t, t->draft.manifest);
-    t->draft.tables_left = TABLES_PER_MANIFEST;
+    t->draft.tables_left = t->draft.after_expiry ? TABLES_PER_RECLAIM : TABLES_PER_MANIFEST;
     load_next_table(t);
 }
 

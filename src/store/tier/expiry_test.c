@@ -512,3 +512,36 @@ TEST(tier_search, finds_sparse_and_dense_queues_in_few_reads)
     }
     group_free(g);
 }
+
+struct quota {
+    const struct fake_bucket *bucket;
+    int64_t bytes;
+};
+
+static bool has_room(void *ctx, const struct object_call *call)
+{
+    const struct quota *quota = ctx;
+    return call->method != OBJECT_PUT || fake_bucket_bytes(quota->bucket, "") < quota->bytes;
+}
+
+TEST(tier_expiry, frees_a_bucket_that_is_over_its_quota)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct tier_group *g = open_with_history();
+        struct store_fixture *f = g->members[0];
+        group_expect_no_leak(g, f);
+        struct quota quota = {g->bucket, fake_bucket_bytes(g->bucket, "") - 1000};
+        g->links[0].admits = has_room;
+        g->links[0].ctx = &quota;
+        if (restarts) {
+            store_fixture_close(f);
+            store_fixture_open(f);
+        }
+        group_run(g, 2 * GROUP_GRACE_MS);
+        group_expect(f, "T", 0, 100, 1);
+        group_age(g, 65);
+        group_run(g, 3 * GROUP_GRACE_MS);
+        group_expect(f, "T", 50, 100, 1);
+        finish(g);
+    }
+}

@@ -63,6 +63,7 @@ static void on_worked(struct work *work)
 static void on_timer(void *ctx)
 {
     struct tier_job *job = ctx;
+    if (job->repeats && job == &job->tier->job && tier_reclaim_begin(job->tier)) return;
     if (job->repeats)
         start_request(job, job->next);
     else

@@ -51,6 +51,18 @@ struct tier_draft {
     bool only_hides; /* It becomes the hidden manifest, and is not written. */
     uint64_t cutoff_version;
     tier_step *after_rewrites;
+    tier_step *after_expiry; /* If it is set, expiry writes nothing. */
+};
+
+/* See reclaim.c. */
+struct tier_reclaim {
+    tier_step *next;            /* Follows the draft's PUT. NULL if there is none. */
+    int64_t since_ms;           /* The start of that PUT, or the end of the last round. */
+    struct tier_draft draft;    /* Set aside during a round, */
+    char key[OBJECT_KEY_BYTES]; /* with its key. */
+    int64_t rounds;
+    struct manifest *kept; /* The store's manifest after expiry. It is never written. */
+    uint64_t cutoff_version;
 };
 
 /* See hidden.c. */
@@ -131,6 +143,7 @@ struct tier {
     struct tier_head head;
     struct tier_draft draft;
     struct tier_hidden hidden;
+    struct tier_reclaim reclaim;
     struct tier_discovery discovery;
     struct tier_sweep sweep;
     struct tier_rewrite rewrite;
@@ -154,6 +167,8 @@ void tier_advance(struct tier *t);
 /* As tier_advance(), after a task that succeeded. */
 void tier_finish_task(struct tier *t);
 void tier_wake(struct tier *t);
+/* Releases a draft, and leaves it zeroed. */
+void tier_draft_done(struct tier_draft *draft);
 /* A request or a piece of work has ended after the stop. May free the tier. */
 void tier_job_cancelled(struct tier *t);
 /* Makes the draft, which is on the local disk, the store's manifest. */
@@ -267,6 +282,18 @@ void tier_install_hidden(struct tier *t);
 /* --- deletion_notes.c --- */
 
 void tier_discard_deletion_notes(struct tier *t);
+
+/* --- reclaim.c --- */
+
+/* Stores draft.sealed under the job's key, and frees space while that fails. */
+void tier_put_draft(struct tier *t, tier_step *next);
+/* Call it before the job repeats a request. Returns true if a round has taken the job over. */
+bool tier_reclaim_begin(struct tier *t);
+/* Returns whether the store may sweep although it cannot write. */
+bool tier_is_reclaiming(const struct tier *t);
+/* Returns whether only the refused PUT keeps this object in the manifest. */
+bool tier_reclaim_drops(const struct tier *t, const struct tier_key *key);
+void tier_reclaim_done(struct tier_reclaim *r);
 
 /* --- rewrite.c --- */
 

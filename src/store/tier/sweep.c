@@ -14,7 +14,7 @@ static void list_page(struct tier *t);
 static bool may_delete(const struct tier *t, uint64_t lineage)
 {
     int64_t unverified_ms = tasks_mono_ms(t->store->tasks) - t->verified_ms;
-    return t->is_writer && unverified_ms < tier_grace_ms(t) / 2 &&
+    return (t->is_writer || tier_is_reclaiming(t)) && unverified_ms < tier_grace_ms(t) / 2 &&
            lineage == tier_local_position(t).lineage;
 }
 
@@ -24,9 +24,15 @@ static bool lists_object(const struct manifest *m, const struct tier_key *key)
     return segment && tier_segment_has_object(segment, key->object);
 }
 
+static bool is_pinned(const struct tier *t)
+{
+    return t->keys.count || t->has_pin;
+}
+
 static bool is_garbage(struct tier *t, const struct tier_key *key)
 {
     const struct manifest *horizon = t->sweep.horizon;
+    if (!is_pinned(t) && tier_reclaim_drops(t, key)) return true;
     if (key->kind != KEY_MANIFEST && (key->kind != KEY_OBJECT || lists_object(horizon, key)))
         return false;
     if (key->id.lineage != horizon->header.position.lineage) {
@@ -131,8 +137,7 @@ static void begin_sweep(struct tier *t)
 {
     struct tier_sweep *sweep = &t->sweep;
     struct tier_position horizon = sweep->aged;
-    bool is_pinned = t->keys.count || t->has_pin;
-    if (is_pinned && (t->pin.lineage != horizon.lineage || t->pin.number < horizon.number))
+    if (is_pinned(t) && (t->pin.lineage != horizon.lineage || t->pin.number < horizon.number))
         horizon = t->pin;
     sweep->lineage = 0;
     sweep->job.after[0] = 0;
@@ -154,7 +159,7 @@ void tier_schedule_sweep(struct tier *t)
     manifest_unref(&sweep->horizon);
     buf_done(&sweep->listing);
     sweep->aged = tier_local_position(t);
-    if (t->is_writer)
+    if (t->is_writer || tier_is_reclaiming(t))
         tier_job_pause(&sweep->job, graces * tier_grace_ms(t), begin_sweep);
     else
         tier_job_pause(&sweep->job, tier_interval_ms(t), tier_schedule_sweep);

@@ -149,7 +149,7 @@ static void on_encoded(struct tier *t)
     if (t->job.e)
         fail_draft(t);
     else
-        tier_job_put(&t->job, &t->draft.sealed, on_put);
+        tier_put_draft(t, on_put);
 }
 
 static err_t encode_draft(struct tier *t)
@@ -209,7 +209,7 @@ static void on_segment_added(struct tier *t)
     if (t->job.e)
         fail_draft(t);
     else if (t->draft.sealed.n)
-        tier_job_put(&t->job, &t->draft.sealed, tier_write_next);
+        tier_put_draft(t, tier_write_next);
     else
         tier_write_next(t);
 }

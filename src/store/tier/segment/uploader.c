@@ -12,8 +12,6 @@
 enum {
     SLOTS = 3,
     LINGER_MS = 2000, /* Fresh memory costs more than the encryption of its bytes. */
-    /* The rest is for manifests, without which nothing expires, and for the log's reserve. */
-    DIRECTORY_FULL_PERCENT = STORE_RESERVE_PERCENT - 2,
 };
 
 enum slot_state { SLOT_FREE, SLOT_READY, SLOT_IN_FLIGHT };
@@ -29,7 +27,6 @@ enum upload_state { UPLOAD_NONE, UPLOAD_BUILDING, UPLOAD_COMMITTING, UPLOAD_CANC
 
 struct uploader {
     struct store *store;
-    const char *directory;
     int64_t goal;
     enum upload_state state;
     struct segment_id id;
@@ -130,23 +127,10 @@ static void put_ready_objects(struct uploader *u)
 }
 
 /* Thread: worker. */
-static err_t check_space(const struct uploader *u)
-{
-    int32_t percent = 0;
-    if (u->directory)
-        err_drop(fs_used_percent(u->store->fs, u->directory, &percent), "the PUT reports it");
-    if (percent <= DIRECTORY_FULL_PERCENT) return NULL;
-    return err_new(ERR_DISK_FULL,
-                   "the disk of tieredStoreFilePath is %d percent full: add space, or lower the "
-                   "reserve.time or reserve.bytes of topics",
-                   percent);
-}
-
-/* Thread: worker. */
 static void run_step(struct work *work)
 {
     struct uploader *u = LIST_OWNER(work, struct uploader, work);
-    u->step_error = u->filling ? check_space(u) : builder_work(&u->builder);
+    u->step_error = u->filling ? NULL : builder_work(&u->builder);
     if (!u->filling || u->step_error) return;
     struct sealer *sealer = sealer_new(tier_keys(u->store), u->filling->call.key);
     u->step_error = builder_write(&u->builder, sealer, &u->filling->body);
@@ -307,11 +291,11 @@ static void advance(void *uploader)
 
 /* --- The owner --- */
 
-struct uploader *uploader_new(struct store *s, const char *directory)
+struct uploader *uploader_new(struct store *s)
 {
     struct uploader *u = must_alloc(sizeof *u);
     *u = (struct uploader){
-        .store = s, .directory = directory, .work = {.run = run_step, .done = end_step}};
+        .store = s, .work = {.run = run_step, .done = end_step}};
     for (size_t i = 0; i < SLOTS; i++)
         u->slots[i] = (struct slot){.uploader = u, .call = {.method = OBJECT_PUT, .done = on_put}};
     timer_init(&u->pause, advance, u);

@@ -10,8 +10,7 @@
 
 struct uploader;
 
-/* Borrows `directory`, which is NULL unless the tier is one. */
-struct uploader *uploader_new(struct store *s, const char *directory);
+struct uploader *uploader_new(struct store *s);
 
 /* Uploads the files that end at or before the offset. They are final and below the checkpoint. */
 void uploader_set_goal(struct uploader *u, int64_t log_end);
