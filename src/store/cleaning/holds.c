@@ -5,6 +5,7 @@
 #include "store/state.h"
 #include "store/tier/core.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -103,7 +104,10 @@ void store_hold_queue_backlog(struct store *s, const char *kind, struct slice to
 void store_hold_waiting(struct store *s, const char *kind, const struct waiting_queue *queue)
 {
     struct hold_round *round = &s->cleaning.holds.round;
-    if (s->tier) waiting_add(&s->cleaning.holds.waiting, queue);
+    uint8_t bytes[QUEUE_KEY_BYTES];
+    assert(waiting_is_topic(queue->topic));
+    struct slice key = queue_key(queue->topic, queue->queue_id, bytes);
+    if (s->tier) waiting_add(&s->cleaning.holds.waiting, key, queue->queue_offset, queue->log_offset);
     if (!kind) return;
     struct held_message message = {
         .kind = kind, .queue_offset = queue->queue_offset, .is_waiting = true};
@@ -377,4 +381,17 @@ int64_t store_held_bytes(const struct store *s)
 {
     int64_t bytes = s->log.written - store_held_from(s);
     return bytes - bytes % s->options.log_file_bytes;
+}
+
+int64_t store_waiting_log_min(const struct store *s)
+{
+    int64_t min = commit_log_first(&s->log);
+    if (!s->tier) return min;
+    if (tier_is_blind(s)) return 0;
+    for (size_t i = 0; i < WAITING_TOPICS; i++) {
+        size_t count;
+        const struct tier_segment *first = tier_topic_segments(s, slice_text(waiting_topics[i]), &count);
+        if (count && first->id.log_start < min) min = first->id.log_start;
+    }
+    return min;
 }

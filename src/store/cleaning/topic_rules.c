@@ -178,7 +178,8 @@ struct cutoff cutoff_of_queue(const struct store *s, struct slice topic, int32_t
     int64_t reserved_ms = rule.reserved_ms < 0 ? store_default_retention_ms(s) : rule.reserved_ms;
     struct cutoff cutoff = {.before_ms = INT64_MIN};
     if (!r->is_known || !queue_topic_is_legal(topic)) return cutoff;
-    if (waiting_is_topic(topic)) return waiting_cutoff(&s->cleaning.holds.waiting, topic, queue_id);
+    uint8_t key[QUEUE_KEY_BYTES];
+    if (waiting_is_topic(topic)) return waiting_cutoff(&s->cleaning.holds.waiting, queue_key(topic, queue_id, key));
     cutoff.before_ms = clock_gap_cutoff_ms(&r->clock_gap, tasks_wall_ms(s->tasks), reserved_ms);
     cutoff.unconsumed_from = retention_unconsumed_from(r, own, topic, queue_id);
     cutoff.log_floor = own ? own->log_floor : 0;

@@ -1,35 +1,30 @@
 #include "store/cleaning/waiting.h"
 
-#include "store/hold.h"
-#include "store/state.h"
-#include "store/tier/core.h"
+#include "codec/delay_levels.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
-enum { TOPICS = 4, WAITING_CLASS = RETENTION_CLASSES - 1 };
+enum { WAITING_CLASS = RETENTION_CLASSES - 1 };
 
-static const char *const topics[TOPICS] = {"rmq_sys_wheel_timer", DELAY_LEVELS_TOPIC,
+const char *const waiting_topics[WAITING_TOPICS] = {"rmq_sys_wheel_timer", DELAY_LEVELS_TOPIC,
                                            "RMQ_SYS_TRANS_HALF_TOPIC",
                                            "RMQ_SYS_TRANS_OP_HALF_TOPIC"};
 
 bool waiting_is_topic(struct slice topic)
 {
-    for (size_t i = 0; i < TOPICS; i++)
-        if (slice_eq(topic, slice_text(topics[i]))) return true;
+    for (size_t i = 0; i < WAITING_TOPICS; i++)
+        if (slice_eq(topic, slice_text(waiting_topics[i]))) return true;
     return false;
 }
 
-void waiting_add(struct waiting_lists *lists, const struct waiting_queue *queue)
+void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset, int64_t log_offset)
 {
-    assert(waiting_is_topic(queue->topic));
-    uint8_t key[QUEUE_KEY_BYTES];
     struct cutoff *cutoff = must_alloc(sizeof *cutoff);
     *cutoff = (struct cutoff){.is_of_waiting = true,
-                              .unconsumed_from = queue->queue_offset,
-                              .log_floor = queue->log_offset,
+                              .unconsumed_from = queue_offset,
+                              .log_floor = log_offset,
                               .retention_class = WAITING_CLASS};
-    free(map_put(&lists->listed, queue_key(queue->topic, queue->queue_id, key), cutoff));
+    free(map_put(&lists->listed, key, cutoff));
 }
 
 static void move_list(struct map *from, struct map *to)
@@ -48,11 +43,9 @@ void waiting_end_list(struct waiting_lists *lists, int64_t log_end, int64_t log_
     move_list(&lists->listed, log_end <= log_final ? &lists->settled : &lists->pending);
 }
 
-struct cutoff waiting_cutoff(const struct waiting_lists *lists, struct slice topic,
-                             int32_t queue_id)
+struct cutoff waiting_cutoff(const struct waiting_lists *lists, struct slice key)
 {
-    uint8_t key[QUEUE_KEY_BYTES];
-    const struct cutoff *cutoff = map_get(&lists->settled, queue_key(topic, queue_id, key));
+    const struct cutoff *cutoff = map_get(&lists->settled, key);
     if (cutoff) return *cutoff;
     return (struct cutoff){.is_of_waiting = true, .retention_class = WAITING_CLASS};
 }
@@ -63,17 +56,4 @@ void waiting_done(struct waiting_lists *lists)
     map_done_with(&lists->pending, free);
     map_done_with(&lists->settled, free);
     *lists = (struct waiting_lists){0};
-}
-
-int64_t store_waiting_log_min(const struct store *s)
-{
-    int64_t min = commit_log_first(&s->log);
-    if (!s->tier) return min;
-    if (tier_is_blind(s)) return 0;
-    for (size_t i = 0; i < TOPICS; i++) {
-        size_t count;
-        const struct tier_segment *first = tier_topic_segments(s, slice_text(topics[i]), &count);
-        if (count && first->id.log_start < min) min = first->id.log_start;
-    }
-    return min;
 }

@@ -9,7 +9,9 @@
 #include "base/map.h"
 #include "store/cleaning/cutoff.h"
 
-struct waiting_queue;
+enum { WAITING_TOPICS = 4 };
+
+extern const char *const waiting_topics[WAITING_TOPICS];
 
 /* Starts zeroed. Each map leads from queue_key() to a struct cutoff. */
 struct waiting_lists {
@@ -20,15 +22,14 @@ struct waiting_lists {
 /* Returns whether the topic is one of those. Thread: any. */
 bool waiting_is_topic(struct slice topic);
 
-/* Adds a queue to this round's list. */
-void waiting_add(struct waiting_lists *lists, const struct waiting_queue *queue);
+/* Adds a queue to this round's list. Its records stay from either offset on. */
+void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset, int64_t log_offset);
 
 /* Ends this round's list, and settles those that have become final. */
 void waiting_end_list(struct waiting_lists *lists, int64_t log_end, int64_t log_final);
 
 /* Returns the queue's cutoff. Nothing expires of a queue that is not in the settled list. */
-struct cutoff waiting_cutoff(const struct waiting_lists *lists, struct slice topic,
-                             int32_t queue_id);
+struct cutoff waiting_cutoff(const struct waiting_lists *lists, struct slice key);
 
 /* Releases the lists, and leaves them zeroed. */
 void waiting_done(struct waiting_lists *lists);

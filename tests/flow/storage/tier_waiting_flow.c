@@ -1,4 +1,5 @@
 /* Timers, delayed messages, transactions and pops whose log files have moved to the tier. */
+#include "broker/state.h"
 #include "flow/consuming/pop_kit.h"
 #include "flow/drain/drain_kit.h"
 #include "flow/storage/tier_kit.h"

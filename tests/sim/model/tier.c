@@ -53,7 +53,7 @@ static void fill_logs(struct model *m, struct tiering *t)
     }
 }
 
-/* Most consumers go offline. Timers and retries keep their files, so the clocks jump past them. */
+/* Most consumers go offline. Timers and retries are due before or after their files leave. */
 static void outrun_consumers(struct model *m, void *state)
 {
     struct bucket *b = model_state(m, "bucket");
@@ -62,7 +62,7 @@ static void outrun_consumers(struct model *m, void *state)
     m->busy_until_ms = sim_now_ms(m->sim) + WARM_UP_MS;
     model_run_for(m, WARM_UP_MS);
     m->is_sending = false;
-    model_skip_time(m, DISTANT_MS);
+    if (model_draw(m, 2)) model_skip_time(m, DISTANT_MS);
     b->writes_per_fault = WRITES_PER_FAULT;
     fill_logs(m, state);
     m->is_sending = true;
