@@ -143,7 +143,8 @@ void expiry_set_oldest(struct backup_point *point, const struct backup_point *ol
 
 /* --- a full bucket --- */
 
-/* One listing may succeed at the end of an outage. After two, it is the uploads that are refused. */
+/* One listing may succeed at the end of an outage. After two, it is the uploads that are refused.
+ */
 static void on_stall_checked(void *ctx, struct bucket_reply *reply)
 {
     struct backup_writer *w = ctx;
@@ -177,5 +178,6 @@ void expiry_watch_stall(struct backup_writer *w)
     char key[OBJECT_KEY_BYTES];
     x->is_running = true;
     backup_directory_key(s->prefix, BACKUP_POINTS, key);
-    bucket_start(w->bucket, &(struct bucket_request){OBJECT_LIST, key, .done = on_stall_checked, w});
+    bucket_start(w->bucket,
+                 &(struct bucket_request){OBJECT_LIST, key, .done = on_stall_checked, w});
 }

@@ -136,7 +136,8 @@ TEST(writer, a_leader_that_slept_until_its_successors_first_point_expired_delete
 
 static bool has_room(void *quota_bytes, const struct object_call *call)
 {
-    return call->method != OBJECT_PUT || fake_bucket_bytes(test_bucket, "") < *(int64_t *)quota_bytes;
+    return call->method != OBJECT_PUT ||
+           fake_bucket_bytes(test_bucket, "") < *(int64_t *)quota_bytes;
 }
 
 TEST(writer, expired_points_leave_a_bucket_that_is_over_its_quota)

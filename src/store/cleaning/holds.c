@@ -107,7 +107,8 @@ void store_hold_waiting(struct store *s, const char *kind, const struct waiting_
     uint8_t bytes[QUEUE_KEY_BYTES];
     assert(waiting_is_topic(queue->topic));
     struct slice key = queue_key(queue->topic, queue->queue_id, bytes);
-    if (s->tier) waiting_add(&s->cleaning.holds.waiting, key, queue->queue_offset, queue->log_offset);
+    if (s->tier)
+        waiting_add(&s->cleaning.holds.waiting, key, queue->queue_offset, queue->log_offset);
     if (!kind) return;
     struct held_message message = {
         .kind = kind, .queue_offset = queue->queue_offset, .is_waiting = true};
@@ -390,7 +391,8 @@ int64_t store_waiting_log_min(const struct store *s)
     if (tier_is_blind(s)) return 0;
     for (size_t i = 0; i < WAITING_TOPICS; i++) {
         size_t count;
-        const struct tier_segment *first = tier_topic_segments(s, slice_text(waiting_topics[i]), &count);
+        const struct tier_segment *first =
+            tier_topic_segments(s, slice_text(waiting_topics[i]), &count);
         if (count && first->id.log_start < min) min = first->id.log_start;
     }
     return min;

@@ -179,7 +179,8 @@ struct cutoff cutoff_of_queue(const struct store *s, struct slice topic, int32_t
     struct cutoff cutoff = {.before_ms = INT64_MIN};
     if (!r->is_known || !queue_topic_is_legal(topic)) return cutoff;
     uint8_t key[QUEUE_KEY_BYTES];
-    if (waiting_is_topic(topic)) return waiting_cutoff(&s->cleaning.holds.waiting, queue_key(topic, queue_id, key));
+    if (waiting_is_topic(topic))
+        return waiting_cutoff(&s->cleaning.holds.waiting, queue_key(topic, queue_id, key));
     cutoff.before_ms = clock_gap_cutoff_ms(&r->clock_gap, tasks_wall_ms(s->tasks), reserved_ms);
     cutoff.unconsumed_from = retention_unconsumed_from(r, own, topic, queue_id);
     cutoff.log_floor = own ? own->log_floor : 0;

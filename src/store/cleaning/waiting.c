@@ -1,5 +1,6 @@
 #include "store/cleaning/waiting.h"
 
+#include "base/buf.h"
 #include "codec/delay_levels.h"
 
 #include <stdlib.h>
@@ -7,8 +8,8 @@
 enum { WAITING_CLASS = RETENTION_CLASSES - 1 };
 
 const char *const waiting_topics[WAITING_TOPICS] = {"rmq_sys_wheel_timer", DELAY_LEVELS_TOPIC,
-                                           "RMQ_SYS_TRANS_HALF_TOPIC",
-                                           "RMQ_SYS_TRANS_OP_HALF_TOPIC"};
+                                                    "RMQ_SYS_TRANS_HALF_TOPIC",
+                                                    "RMQ_SYS_TRANS_OP_HALF_TOPIC"};
 
 bool waiting_is_topic(struct slice topic)
 {
@@ -17,7 +18,8 @@ bool waiting_is_topic(struct slice topic)
     return false;
 }
 
-void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset, int64_t log_offset)
+void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset,
+                 int64_t log_offset)
 {
     struct cutoff *cutoff = must_alloc(sizeof *cutoff);
     *cutoff = (struct cutoff){.is_of_waiting = true,

@@ -23,7 +23,8 @@ struct waiting_lists {
 bool waiting_is_topic(struct slice topic);
 
 /* Adds a queue to this round's list. Its records stay from either offset on. */
-void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset, int64_t log_offset);
+void waiting_add(struct waiting_lists *lists, struct slice key, int64_t queue_offset,
+                 int64_t log_offset);
 
 /* Ends this round's list, and settles those that have become final. */
 void waiting_end_list(struct waiting_lists *lists, int64_t log_end, int64_t log_final);

@@ -1,7 +1,7 @@
 /* reclaim.c: lets the sweep go on while a full object store refuses the next manifest (T13).
  *
- * Between two attempts of the PUT, the job sets its draft aside, confirms by a listing that no other
- * store has written, and works out what expiry would drop. It then repeats the same PUT (T2).
+ * Between two attempts of the PUT, the job sets its draft aside, confirms by a listing that no
+ * other store has written, and works out what expiry would drop. It then repeats the same PUT (T2).
  */
 #include "store/tier/state.h"
 

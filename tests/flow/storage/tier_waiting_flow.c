@@ -166,7 +166,8 @@ TEST(tier_waiting, an_outage_delays_them_but_not_local_timers)
         struct waits w = begin_waits(f);
         tiered_link.is_down = true;
         sim_run_for(f->sim, WAIT_MS);
-        EXPECT_EQ(end_half(f, &w.open, SYS_FLAG_TRANSACTION_COMMIT), RESPONSE_SERVICE_NOT_AVAILABLE);
+        EXPECT_EQ(end_half(f, &w.open, SYS_FLAG_TRANSACTION_COMMIT),
+                  RESPONSE_SERVICE_NOT_AVAILABLE);
         flow_send(f, "Local", 0, "TIMER_DELAY_SEC=1", "local");
         sim_run_for(f->sim, MARGIN_MS);
         EXPECT_TEXT(pair_bodies(f, "Local"), "local");

@@ -294,8 +294,7 @@ static void advance(void *uploader)
 struct uploader *uploader_new(struct store *s)
 {
     struct uploader *u = must_alloc(sizeof *u);
-    *u = (struct uploader){
-        .store = s, .work = {.run = run_step, .done = end_step}};
+    *u = (struct uploader){.store = s, .work = {.run = run_step, .done = end_step}};
     for (size_t i = 0; i < SLOTS; i++)
         u->slots[i] = (struct slot){.uploader = u, .call = {.method = OBJECT_PUT, .done = on_put}};
     timer_init(&u->pause, advance, u);
