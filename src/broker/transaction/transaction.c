@@ -7,6 +7,7 @@
 #include "broker/replicated/replicated.h"
 #include "broker/write_gate.h"
 
+#include "base/clamped.h"
 #include "base/log.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -298,7 +299,7 @@ struct lookup {
     struct transactions *t;     /* NULL: the broker is going */
     int64_t name;
     int64_t born_ms;
-    int64_t log_offset;         /* of the half message */
+    int64_t log_offset, store_ms;   /* of the half message */
     struct buf texts;           /* topic, key and owner */
     struct slice topic, key, owner;
     int place;
@@ -411,6 +412,7 @@ static void on_found(void *ctx, struct store_found *found)
 
 static void look(struct lookup *l)
 {
+    enum { CLOCK_MARGIN_MS = 3600000 };
     const struct slice topic[PLACES] = {
         [IN_ITS_TOPIC] = l->topic, [IN_SCHEDULE] = SLICE("SCHEDULE_TOPIC_XXXX"), [IN_WHEEL] = SLICE("rmq_sys_wheel_timer"),
         [GIVEN_UP] = GIVEN_UP_TOPIC,
@@ -421,6 +423,7 @@ static void look(struct lookup *l)
         .topic = topic[l->place], .key = l->key, .begin_ms = 0, .end_ms = INT64_MAX, .max = FIND_MAX,
         .is_local = l->log_offset >= store_log_min(l->t->broker->store),   /* The copy comes after the half message. */
     };
+    if (!f.is_local) f.begin_ms = clamped_minus(l->store_ms, CLOCK_MARGIN_MS);   /* A search of the whole tier would miss its deadline. */
     store_find(l->t->broker->store, &f, on_found, l);
 }
 
@@ -434,6 +437,7 @@ static struct lookup *lookup_new(struct transactions *t, const struct message *m
     l->name = facts->first_offset;
     l->born_ms = m->born_ms;
     l->log_offset = m->log_offset;
+    l->store_ms = m->store_ms;
     buf_put_slice(&l->texts, facts->topic);
     buf_put_slice(&l->texts, facts->unique_key);
     buf_put_slice(&l->texts, facts->owner);
