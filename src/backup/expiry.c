@@ -154,12 +154,13 @@ static void on_stall_checked(void *ctx, struct bucket_reply *reply)
     if (!x->stall_check_ms) return;
     x->stall_check_ms = tasks_mono_ms(w->tasks) + BACKUP_CHECK_MS;
     if (bucket_newest_point(reply->bytes) != s->newest.number) return; /* BK3 */
-    if (!x->stall_checks++ || w->is_expiry_paused) return;
+    if (!x->stall_checks++ || w->is_expiry_paused || health_is_auditing(w)) return;
     if (x->oldest.number > s->newest.oldest) {
         expiry_set_oldest(&s->newest, &x->oldest);
+        if (s->phase == PHASE_UPLOADING && s->has_news) expiry_set_oldest(&s->next, &x->oldest);
         x->wants_sweep = true;
     }
-    store_tier_pin(w->store, s->newest.oldest_tier);
+    writer_pin_tier(w);
     expiry_start(w);
 }
 

@@ -81,7 +81,7 @@ static void give_way(struct backup_writer *w)
 }
 
 /* A young lineage keeps all of the tier, which the points of its predecessor may need. */
-static void pin_tier(struct backup_writer *w)
+void writer_pin_tier(struct backup_writer *w)
 {
     const struct backup_point *newest = &w->session.newest;
     int64_t age_ms = tasks_wall_ms(w->tasks) - newest->oldest_ms;
@@ -103,7 +103,7 @@ static void note_commit(struct backup_writer *w)
     w->must_renew = false;
     w->restorable_ms = s->captured_ms;
     store_keep_log(w->store, KEEPER_BACKUP, s->newest.last_record);
-    pin_tier(w);
+    writer_pin_tier(w);
     /* A new lineage of the tier may no longer need what is damaged. */
     if (has_new_tier && !w->health.found.first_intact) w->health.wants_audit = true;
     if (!s->audits) health_start(w);
@@ -163,7 +163,7 @@ static void on_checked(void *ctx, struct bucket_reply *reply)
     s->check_due_ms = tasks_mono_ms(w->tasks) + BACKUP_CHECK_MS;
     w->health.wants_audit |= is_lost;
     if (s->has_committed) {
-        pin_tier(w);
+        writer_pin_tier(w);
         health_start(w);
         if (!is_lost) expiry_start(w);
     }

@@ -119,6 +119,8 @@ struct backup_writer {
 
 /* Does all that can be done now. */
 void writer_step(struct backup_writer *w);
+/* Tells the tier which manifests the kept points need. */
+void writer_pin_tier(struct backup_writer *w);
 /* Discards the session. The writer joins again after a pause. */
 void writer_restart(struct backup_writer *w);
 /* The same after an error, which it takes, and reports until the next run begins. */

@@ -36,6 +36,8 @@ void store_tier_follow(struct store *s, struct tier_position position);
 /* Keeps that manifest, all later ones, and their objects; zeros keep everything. With a key file,
  * nothing is deleted before the first call. */
 void store_tier_pin(struct store *s, struct tier_position position);
+/* For store_tier_pin(): no backup needs anything. */
+#define TIER_UNPINNED ((struct tier_position){0, INT64_MAX})
 
 enum tier_state {
     TIER_OFF,

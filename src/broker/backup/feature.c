@@ -207,8 +207,7 @@ static void on_tick(struct broker *b)
     moved_store(b);
     if (pop_has_started(feature_pop(b))) repeats_advance(b);
     /* A tier with a key deletes nothing until it is told what the backup needs. */
-    if (!b->cfg->store.backup_enable)
-        store_tier_pin(b->store, store_tier_status(b->store).position);
+    if (!b->cfg->store.backup_enable) store_tier_pin(b->store, TIER_UNPINNED);
 }
 
 static void on_topic_deleted(struct broker *b, struct slice topic)

@@ -26,7 +26,7 @@ static bool lists_object(const struct manifest *m, const struct tier_key *key)
 
 static bool is_pinned(const struct tier *t)
 {
-    return t->keys.count || t->has_pin;
+    return t->has_pin ? !tier_position_eq(t->pin, TIER_UNPINNED) : t->keys.count > 0;
 }
 
 static bool is_garbage(struct tier *t, const struct tier_key *key)
