@@ -51,7 +51,9 @@ int command_failed(const char *name, err_t e);
 
 struct launch;
 
-/* Runs the roles of the launch until TERM or INT; returns the exit status. */
+enum { HOST_LAUNCH_AGAIN = -1 };
+
+/* Runs the roles of the launch until TERM or INT. Returns the exit status, or HOST_LAUNCH_AGAIN if a store may have been restored meanwhile. */
 int host_run(const char *name, const struct launch *l);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "app/allocator.h"
 #include "app/app.h"
+#include "app/empty_store/guard.h"
 #include "app/start_file.h"
 #include "app/launch/java_environment.h"
 #include "base/audit/audit_output.h"
@@ -38,13 +39,15 @@ static err_t set_text(struct config *c, const char *key, const char *fmt, const 
     return config_set(c, slice_text(key), slice_text(text));
 }
 
-static err_t fill_in(const struct host *h, struct config *b)
+static err_t name_broker(struct config *b)
 {
     char text[HOST_NAME_MAX_TEXT];
-    err_t e = NULL;
-    if (!b->broker.name || !*b->broker.name)
-        e = set_text(b, "brokerName", "%s", network_host_name(text));
-    if (e || !h->namesrv || (b->broker.namesrv_addr && *b->broker.namesrv_addr)) return e;
+    return slice_text(b->broker.name).n ? NULL : set_text(b, "brokerName", "%s", network_host_name(text));
+}
+
+static err_t fill_in(const struct host *h, struct config *b)
+{
+    if (!h->namesrv || (b->broker.namesrv_addr && *b->broker.namesrv_addr)) return NULL;
     return set_text(b, "namesrvAddr", "%s", h->names_at);
 }
 
@@ -360,7 +363,10 @@ static err_t start(struct host *h)
     allocator_configure();
     err_t e = process_allow_files((int64_t)(shards ? shards : 1) * FILES_PER_SHARD);
     if (!e) e = client_limits_apply(any);
-    if (!e) e = real_loop_new(&h->loop);
+    if (!e && shards) e = name_broker(h->shard_configs[0]);
+    if (!e && shards) e = empty_store_guard(h->shard_configs, shards, &h->is_outdated);
+    if (e || h->is_outdated) return e;
+    e = real_loop_new(&h->loop);
     if (!e && h->namesrv_config) real_loop_measure(h->loop, "namesrv");
     const int signals[] = {SIGTERM, SIGINT, SIGHUP};   /* before anybody can see that we are there: handled once the loop runs */
     for (size_t i = 0; !e && i < sizeof signals / sizeof *signals; i++) e = real_loop_on_signal(h->loop, signals[i], on_signal, h);
@@ -429,6 +435,11 @@ int host_run(const char *name, const struct launch *l)
     h.needs_console_port = l->arguments->is_console || settings_find(&l->settings, "consoleListenPort");
     server_clock_start(server_clock_of_process());
     err_t e = start(&h);
+    if (!e && h.is_outdated) {
+        audit_close();
+        log_close();
+        return HOST_LAUNCH_AGAIN;
+    }
     if (!e) {
         host_print_ready(&h);
         client_limits_log();

@@ -93,11 +93,14 @@ static int start(const char *name, struct launch *l)
 
 static int prepare_and_start(const char *name, const struct arguments *a)
 {
-    struct launch l;
-    launch_prepare(a, &l);
-    err_t e = findings_refusal(&l.findings);
-    int status = e ? command_failed(name, e) : a->print ? print_keys(&l) : start(name, &l);
-    launch_done(&l);
+    int status = HOST_LAUNCH_AGAIN;
+    while (status == HOST_LAUNCH_AGAIN) {
+        struct launch l;
+        launch_prepare(a, &l);
+        err_t e = findings_refusal(&l.findings);
+        status = e ? command_failed(name, e) : a->print ? print_keys(&l) : start(name, &l);
+        launch_done(&l);
+    }
     return status;
 }
 

@@ -13,6 +13,7 @@ room(backup
     health.c
     join.c
     list.c
+    lookup.c
     restore.c
     survey.c
     tier_visit.c

@@ -46,6 +46,8 @@ err_t backup_list_checked(const struct backup_source *source, backup_list_done *
 #define BACKUP_FORWARDERS "forwarders"
 #define RESTORED_FORWARDERS_KEY "forwarders="
 #define RESTORED_EARLIER_KEY "earlierForwarders="
+/* The line of the mark that has the point of an unattended restore. */
+#define RESTORED_UNATTENDED_KEY "unattendedPoint="
 
 enum { RESTORE_OUTAGE_MAX_MS = 15 * 60000 };
 
@@ -60,6 +62,7 @@ struct restore_options {
     int64_t point;          /* The point with this number; 0: by the time. */
     int64_t repeat_from_ms; /* The other groups have all up to this time; 0: by their points. */
     bool takes_over;        /* The store replaces its source, and continues that backup. */
+    bool is_unattended;     /* No operator has said that the source is gone. */
     uint64_t seed;
     void (*progress)(void *ctx, const char *step, int64_t done, int64_t total); /* May be NULL. */
     /* Takes e. The point is valid during the call, and only without an error. */

@@ -125,6 +125,8 @@ void capture_point(struct backup_writer *w)
                   next->log_start != s->newest.log_start ||
                   next->tier.lineage != s->newest.tier.lineage ||
                   next->tier.number != s->newest.tier.number;
+    s->has_news |= w->options.has_heartbeat && tasks_mono_ms(w->tasks) >= s->heartbeat_due_ms;
+    if (s->has_news) s->heartbeat_due_ms = tasks_mono_ms(w->tasks) + BACKUP_HEARTBEAT_MS;
     w->earlier_restorable_ms = w->restorable_ms;
     s->captured_ms = tasks_wall_ms(w->tasks);
     s->capture_due_ms = tasks_mono_ms(w->tasks) + BACKUP_INTERVAL_MS;

@@ -112,6 +112,8 @@ static err_t write_mark(struct restore *r)
     struct buf text = BUF_EMPTY;
     struct backup_identity identity = make_identity(r);
     buf_put_slice(&text, backup_files_get(&r->files, RESTORED_MARK));
+    if (r->options.is_unattended)
+        buf_printf(&text, RESTORED_UNATTENDED_KEY "%" PRId64 "\n", r->search.found.number);
     if (r->earlier.is_needed) {
         put_line(&text, RESTORED_FORWARDERS_KEY, backup_files_get(&r->files, BACKUP_FORWARDERS));
         put_line(&text, RESTORED_EARLIER_KEY, buf_slice(&r->earlier.forwarders));

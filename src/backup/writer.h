@@ -11,6 +11,7 @@ enum {
     BACKUP_RESERVED_MIN_MS = 60000,
     BACKUP_AUDIT_MIN_MS = 60000, /* The pause after an audit, which grows with its requests. */
     BACKUP_AUDIT_MS_PER_REQUEST = 5000,
+    BACKUP_HEARTBEAT_MS = 5000,
 };
 
 /* What the writer needs from the broker. Each function gets `ctx`. */
@@ -37,6 +38,7 @@ struct backup_writer_options {
     struct backup_identity *identity;
     int64_t epoch; /* 0 without elections. */
     struct addr address;
+    bool has_heartbeat; /* It makes points while idle too, so an empty store sees that it runs. */
     uint64_t seed;
     const struct backup_host *host;
     void *ctx;

@@ -62,7 +62,7 @@ struct session {
     bool has_committed;
     bool has_news; /* `next` does more than let points expire. */
     int64_t captured_ms;
-    int64_t capture_due_ms, check_due_ms;
+    int64_t capture_due_ms, check_due_ms, heartbeat_due_ms;
 
     int64_t next_object[BACKUP_STREAMS];
     int uploads[BACKUP_STREAMS];

@@ -15,6 +15,7 @@ room(broker
     admission/checks.c
     backup/feature.c
     backup/moved.c
+    backup/other_lineages.c
     backup/repeats.c
     backup/status.c
     backup/tables.c

@@ -25,6 +25,7 @@ room(failover
     front_heartbeats.c
     front_hold.c
     front_stall.c
+    group_lookup.c
     handover.c
     identity.c
     in_sync.c

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "etcd/etcd.h"
 #include "failover/front.h"
+#include "failover/group_lookup.h"
 #include "failover/repair.h"
 
 #include <inttypes.h>
@@ -264,11 +265,7 @@ bool failover_is_configured(const struct config *config)
 
 err_t failover_check_alone(const struct config *config, struct fs *fs)
 {
-    struct identity identity;
-    err_t e = identity_load(fs, config->store.root, &identity);
-    bool joined = err_code(e) == ERR_CORRUPT || (!e && *identity.group_id);
-    err_free(e); /* Opening the store reports an unreadable directory. */
-    if (!joined) return NULL;
+    if (!group_lookup_has_joined(fs, config->store.root)) return NULL;
     return err_new(ERR_CONFIG,
                    "the store in %s belongs to a failover group: set etcdEndpoints, or delete its "
                    "file " IDENTITY_FILE " to take it out of the group for good",

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "etcd/etcd.h"
+#include "failover/group_lookup.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -10,33 +11,16 @@
 
 enum { PAUSE_AFTER_ERROR_MS = 100, CHECK_WRITES_MS = 3000, CHECK_AGAIN_MS = 500 };
 
-static struct slice text_or_empty(const char *text)
-{
-    return slice_text(text ? text : "");
-}
-
 struct etcd_options record_view_etcd_options(const struct failover *node)
 {
-    const struct config *cfg = node->cfg;
-    return (struct etcd_options){
-        .endpoints = slice_text(cfg->store.etcd_endpoints),
-        .tls = node->view.tls,
-        .user = text_or_empty(cfg->store.etcd_user),
-        .password = text_or_empty(cfg->store.etcd_password),
-        .timeout_ms = cfg->store.etcd_timeout_ms,
-    };
+    return group_lookup_etcd_options(node->cfg, node->view.tls);
 }
 
 void record_view_init(struct failover *node, const struct tls *tls)
 {
-    const struct config *cfg = node->cfg;
     node->view.tls = tls;
     struct etcd_options options = record_view_etcd_options(node);
-    struct buf key = BUF_EMPTY;
-    buf_put_slice(&key, text_or_empty(cfg->store.etcd_prefix));
-    buf_printf(&key, "/%s/%s", cfg->broker.cluster, cfg->broker.name);
-    node->view.key = must_dup(buf_slice(&key));
-    buf_done(&key);
+    node->view.key = group_lookup_key(node->cfg);
     node->view.etcd = etcd_new(node->options.loop, &options);
     node->view.answered_ms = INT64_MIN / 2;
 }

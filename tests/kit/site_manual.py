@@ -10,6 +10,7 @@ from kit.admin import Admin
 from kit.node import run
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/operate/lost-site.md"
+COMMANDS_MAX = 5
 
 
 def commands(heading: str, program: str) -> list[list[str]]:
@@ -37,15 +38,36 @@ def restore_store(broker: skylark.Process, *options: object) -> None:
         "/var/lib/skylark/broker/store": broker.data / "store",
         "/etc/skylark/broker.conf": conf,
     }
-    (arguments,) = commands("Restore the cluster", "skylark store")
-    broker.data.mkdir()
+    (arguments,) = commands("Restore by command", "skylark store")
+    broker.data.mkdir(exist_ok=True)
     binary = words[words.index("broker") - 1]
     run(binary, "store", *(paths.get(word, word) for word in arguments), *map(str, options))
 
 
+def let_restore(broker: skylark.Process) -> None:
+    """Adds the page's settings."""
+    for setting in PAGE.read_text().split("```properties")[1].split("```")[0].split():
+        if setting not in broker.command:
+            broker.command += ["--set", setting]
+
+
+def count_boots(broker: skylark.Process) -> int:
+    return pathlib.Path(broker.log).read_bytes().count(b"] boot success")
+
+
 def restore_site(brokers: list[skylark.Process], admin: Admin, *options: object) -> None:
+    """The brokers restore themselves, unless there are options for `store restore`."""
+    assert len(commands("Restore the cluster", r"\S+")) <= COMMANDS_MAX
+    assert any(
+        "start skylark@broker" in " ".join(c) for c in commands("Restore the cluster", "pdsh")
+    )
+    boots = {broker: count_boots(broker) for broker in brokers}
     for broker in brokers:
-        restore_store(broker, *options)
+        if options:
+            restore_store(broker, *options)
+        else:
+            let_restore(broker)
         broker.start_unwatched()
+    skylark.wait_for("all brokers", lambda: all(count_boots(b) > boots[b] for b in boots), 180, 0.5)
     for words in commands("Restore the cluster", "skylark admin"):
         admin.retry(*words, seconds=90, every=0.5)

@@ -64,7 +64,8 @@ bucket:
   credentialsSecret: ""
   # A Secret with ca.crt, if a private authority has signed the endpoint's certificate.
   caSecret: ""
-  # A Secret with backup.key. It turns on the backup. Keep a copy outside the cluster.
+  # A Secret with backup.key. It turns on the backup, which empty volumes then restore.
+  # Keep a copy outside the cluster.
   backupKeySecret: ""
 
 broker:

@@ -158,6 +158,21 @@ static bool has_records_in(const char *directory)
     return has_records;
 }
 
+bool shards_has_records(const struct config *c)
+{
+    struct buf list = BUF_EMPTY;
+    bool has_records = false;
+    buf_printf(&list, "%s,%s", c->store.read_only_folders ?: "", c->store.log_folder ?: "");
+    if (!c->store.log_folder) buf_printf(&list, "%s/commitlog", c->store.root);
+    for (struct slice rest = buf_slice(&list), item; rest.n && slice_split(&rest, ',', &item);) {
+        char *path = must_dup(slice_trim(item));
+        has_records |= has_records_in(path);
+        free(path);
+    }
+    buf_done(&list);
+    return has_records;
+}
+
 static err_t check_unused_log(const struct config *c, size_t index, struct slice directory)
 {
     char *path = shard_path(c->store.root, directory, index);

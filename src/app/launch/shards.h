@@ -13,4 +13,7 @@ void shards_derive(const struct config *base, size_t index, struct config *c);
  * served. */
 void shards_preflight(struct launch *l);
 
+/* Returns whether the commit log of this shard has a record, or cannot be read. */
+bool shards_has_records(const struct config *c);
+
 #endif

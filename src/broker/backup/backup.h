@@ -29,6 +29,8 @@ struct broker_backup {
     struct backup_verifier *verifier;
     int64_t verify_start_ms;
     int64_t collected_move; /* The drain's last move before the tables were collected. */
+    struct backup_lookup *lookup;
+    int64_t lookup_due_ms; /* Monotonic; 0: none is planned. */
 };
 
 /* --- tables.c --- */
@@ -39,6 +41,12 @@ err_t backup_tables_load(struct broker *b, struct backup_tables *tables) MUST_CH
 void backup_tables_collect(struct broker *b, struct backup_tables *tables,
                            struct backup_files *out);
 void backup_tables_done(struct backup_tables *tables);
+
+/* --- other_lineages.c --- */
+
+/* Looks for another backup of this name, if that is due. */
+void other_lineages_step(struct broker_backup *backup);
+void other_lineages_stop(struct broker_backup *backup);
 
 /* --- repeats.c --- */
 

@@ -172,6 +172,7 @@ static err_t start_backup(struct broker *b)
         .identity = &backup->identity,
         .epoch = b->options.role ? b->first_role.epoch : 0,
         .address = b->advertised,
+        .has_heartbeat = b->cfg->store.backup_restore_if_empty,
         .seed = random_u64(&b->random),
         .host = &host,
         .ctx = b,
@@ -184,6 +185,7 @@ static err_t start_backup(struct broker *b)
 static void stop_backup(struct broker *b)
 {
     struct broker_backup *backup = feature_backup(b);
+    other_lineages_stop(backup);
     backup_verifier_free(backup->verifier);
     backup_writer_free(backup->writer);
     backup->verifier = NULL;
@@ -208,6 +210,7 @@ static void on_tick(struct broker *b)
     if (pop_has_started(feature_pop(b))) repeats_advance(b);
     /* A tier with a key deletes nothing until it is told what the backup needs. */
     if (!b->cfg->store.backup_enable) store_tier_pin(b->store, TIER_UNPINNED);
+    other_lineages_step(feature_backup(b));
 }
 
 static void on_topic_deleted(struct broker *b, struct slice topic)

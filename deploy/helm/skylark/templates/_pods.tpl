@@ -94,13 +94,14 @@ A container with the name of the chart's own merges into that. */}}
 {{- end }}
 {{- end }}
 
-{{/* The startup probe allows ten minutes for the recovery of a store. */}}
+{{/* The startup probe allows ten minutes for the recovery of a store, and a day for a restore. */}}
 {{- define "skylark.probes" -}}
 startupProbe:
   httpGet: {path: /healthz, port: 5557}
   periodSeconds: 2
   timeoutSeconds: 5
-  failureThreshold: 300
+  {{- $restores := and (eq (include "skylark.role" .) "broker") (first .).Values.bucket.backupKeySecret }}
+  failureThreshold: {{ if $restores }}43200{{ else }}300{{ end }}
 livenessProbe:
   httpGet: {path: /healthz, port: 5557}
   timeoutSeconds: 5

@@ -83,6 +83,9 @@ brokerIP1=$(POD_NAME).{{ include "skylark.domain" . }}
 shards=1
 {{- end }}
 {{- include "skylark.bucketOptions" $values.bucket }}
+{{- if and $values.bucket.backupKeySecret (not (hasKey ($values.broker.settings | default dict) "backupRestoreIfEmpty")) }}
+backupRestoreIfEmpty=true
+{{- end }}
 {{- else if eq $role "proxy" }}
 remotingListenPort={{ include "skylark.remotingPort" $root }}
 {{- if $values.proxy.mqtt }}

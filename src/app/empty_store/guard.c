@@ -1,0 +1,273 @@
+#include "app/empty_store/guard.h"
+
+#include "app/app.h"
+#include "app/empty_store/inquiry.h"
+#include "app/empty_store/start_anew.h"
+#include "app/shard_names.h"
+#include "backup/writer.h"
+#include "base/log.h"
+#include "failover/failover.h"
+#include "os/process.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { SILENCE_MS = 3 * BACKUP_HEARTBEAT_MS, POLL_SECONDS = 1, REPORT_MS = 30000 };
+
+/* The process follows the highest verdict among its shards. */
+enum verdict { VERDICT_START, VERDICT_RESTORE, VERDICT_WATCH, VERDICT_WAIT, VERDICT_REFUSE };
+
+struct guarded_shard {
+    const struct config *config;
+    struct backup_source source;
+    enum store_content content;
+    int64_t restored_point;
+    struct backup_summary backup;
+    int64_t silent_since_ms; /* Since then every look has found the same points; 0: none has. */
+    bool has_seen_commit;
+    char reason[1024]; /* Why it does not start. */
+};
+
+struct guard {
+    struct loop *loop;
+    struct seal_keys keys;
+    struct guarded_shard shards[SHARDS_MAX];
+    size_t count;
+    enum verdict reported;
+    int64_t report_due_ms;
+    err_t restore_error;
+};
+
+static int64_t now_ms(void)
+{
+    return process_mono_us() / 1000;
+}
+
+static bool has_elections(const struct config *c)
+{
+    return failover_is_configured(c) || c->broker.controller_mode;
+}
+
+/* --- the decision --- */
+
+static enum verdict wait_because(struct guarded_shard *s, const char *reason)
+{
+    snprintf(s->reason, sizeof s->reason, "%s", reason);
+    s->silent_since_ms = 0;
+    return VERDICT_WAIT;
+}
+
+/* A replica waits, because another one may still bring the group back. */
+static enum verdict refuse_or_wait(const struct guarded_shard *s)
+{
+    return has_elections(s->config) ? VERDICT_WAIT : VERDICT_REFUSE;
+}
+
+static enum verdict judge_restored(struct guarded_shard *s)
+{
+    if (s->backup.points == s->restored_point) return VERDICT_START;
+    snprintf(s->reason, sizeof s->reason,
+             "the backup has changed since %s was restored from it, so the original may be "
+             "running; if it is gone, empty that directory and start again",
+             s->config->store.root);
+    return refuse_or_wait(s);
+}
+
+static enum verdict judge_empty(struct guard *g, struct guarded_shard *s)
+{
+    const struct config *c = s->config;
+    const char *root = g->shards[0].config->store.root;
+    bool may_join = c->broker.controller_mode && s->content == CONTENT_NONE;
+    bool is_running = (may_join || c->store.backup_restore_if_empty) &&
+                      inquire_listeners(g->loop, slice_text(s->backup.address));
+    if (may_join && (is_running || s->has_seen_commit)) return VERDICT_START;
+    if (!c->store.backup_restore_if_empty) {
+        snprintf(s->reason, sizeof s->reason,
+                 "the store in %s is empty, but broker %s has a backup: restore it with 'skylark "
+                 "store restore %s -c FILE --take-over' or backupRestoreIfEmpty=true, or begin "
+                 "without its messages after 'skylark store start-anew %s'",
+                 c->store.root, c->broker.name, root, root);
+        return refuse_or_wait(s);
+    }
+    if (is_running) return wait_because(s, "a server listens at the address of the last writer");
+    if (now_ms() - s->silent_since_ms >= SILENCE_MS) return VERDICT_RESTORE;
+    if (!s->has_seen_commit) return VERDICT_WATCH;
+    snprintf(s->reason, sizeof s->reason, "another broker is writing this backup");
+    return VERDICT_WAIT;
+}
+
+static err_t watch_backup(struct guard *g, struct guarded_shard *s)
+{
+    int64_t points = s->backup.points;
+    err_t e = inquire_backup(g->loop, &s->source, &s->backup);
+    if (e) return e;
+    bool has_changed = s->silent_since_ms && points != s->backup.points;
+    s->has_seen_commit |= has_changed;
+    if (has_changed || !s->silent_since_ms) s->silent_since_ms = now_ms();
+    return NULL;
+}
+
+static enum verdict judge_by_bucket(struct guard *g, struct guarded_shard *s, err_t etcd_error)
+{
+    err_t e = watch_backup(g, s);
+    if (e) {
+        enum verdict verdict = wait_because(s, err_text(e));
+        err_free(e);
+        return verdict;
+    }
+    if (s->content == CONTENT_NONE && !s->backup.lineage) return VERDICT_START;
+    if (etcd_error) return wait_because(s, err_text(etcd_error));
+    return s->content == CONTENT_RESTORED ? judge_restored(s) : judge_empty(g, s);
+}
+
+static enum verdict judge_shard(struct guard *g, struct guarded_shard *s)
+{
+    const struct config *c = s->config;
+    struct group_facts group = {GROUP_ABSENT};
+    s->content = inquire_store(c, &s->restored_point);
+    if (s->content == CONTENT_USED) return VERDICT_START;
+    if (s->content == CONTENT_NONE && start_anew_is_wanted(g->shards[0].config->store.root))
+        return VERDICT_START;
+    if (s->content == CONTENT_PARTIAL && !c->store.backup_restore_if_empty) {
+        snprintf(s->reason, sizeof s->reason,
+                 "the restore of %s did not finish; repeat 'skylark store restore'", c->store.root);
+        return refuse_or_wait(s);
+    }
+    err_t e = failover_is_configured(c) ? inquire_group(g->loop, c, &group) : NULL;
+    /* With a value in etcd, this store cannot take the place of a replica that has more (F3). */
+    if (s->content == CONTENT_RESTORED && group.presence != GROUP_ABSENT) return VERDICT_START;
+    if (group.is_running || group.presence == GROUP_MARKED)
+        return s->content == CONTENT_PARTIAL ? VERDICT_RESTORE : VERDICT_START;
+    enum verdict verdict = judge_by_bucket(g, s, e);
+    err_free(e);
+    return verdict;
+}
+
+/* --- acting on it --- */
+
+static bool is_report_due(struct guard *g, enum verdict verdict)
+{
+    if (verdict == g->reported && now_ms() < g->report_due_ms) return false;
+    g->reported = verdict;
+    g->report_due_ms = now_ms() + REPORT_MS;
+    return true;
+}
+
+static void report_wait(const struct guarded_shard *s, enum verdict verdict)
+{
+    if (verdict == VERDICT_WATCH)
+        log_warn("backup.found broker=%s text=\"restoring it, unless a broker writes it within "
+                 "%d s\"",
+                 s->config->broker.name, SILENCE_MS / 1000);
+    else
+        log_error("backup.start_waits broker=%s writer=\"%s\" why=\"%s\" text=\"a new store does "
+                  "not start while it could displace a backup\"",
+                  s->config->broker.name, s->backup.address, s->reason);
+}
+
+static void on_progress(void *ctx, const char *step, int64_t done, int64_t total)
+{
+    if (is_report_due(ctx, VERDICT_RESTORE))
+        log_info("backup.restoring step=\"%s\" done=%" PRId64 " total=%" PRId64, step, done, total);
+}
+
+static void on_restored(void *ctx, err_t e, int64_t lineage, const struct backup_point *point)
+{
+    struct guard *g = ctx;
+    char id[BACKUP_ID_BYTES];
+    if (!e)
+        log_warn("backup.restored lineage=%s point=%" PRId64 " point_ms=%" PRId64,
+                 backup_id_text(lineage, id), point->number, point->time_ms);
+    g->restore_error = e;
+    real_loop_stop(g->loop);
+}
+
+static err_t restore_shard(struct guard *g, const struct guarded_shard *s)
+{
+    struct restore_options options = {
+        .source = s->source,
+        .root = s->config->store.root,
+        .log_folder = s->config->store.log_folder,
+        .takes_over = true,
+        .is_unattended = true,
+        .seed = random_seed(),
+        .progress = on_progress,
+        .done = on_restored,
+        .ctx = g,
+    };
+    err_t e = backup_restore(&options);
+    if (!e) real_loop_run(g->loop);
+    return err_in(e ? e : g->restore_error, "backupRestoreIfEmpty: 'skylark store restore' into %s",
+                  options.root);
+}
+
+/* Sets `deciding` to the first shard with the verdict. */
+static enum verdict judge_shards(struct guard *g, const struct guarded_shard **deciding)
+{
+    enum verdict highest = VERDICT_START;
+    *deciding = g->shards;
+    for (size_t i = 0; i < g->count; i++) {
+        enum verdict verdict = judge_shard(g, &g->shards[i]);
+        if (verdict <= highest) continue;
+        highest = verdict;
+        *deciding = &g->shards[i];
+    }
+    return highest;
+}
+
+/* All shards are judged again after each restore, during which the original may have returned. */
+static err_t run_rounds(struct guard *g, bool *is_outdated)
+{
+    for (;; *is_outdated = true) {
+        const struct guarded_shard *s;
+        tasks_refresh(&g->loop->tasks);
+        enum verdict verdict = judge_shards(g, &s);
+        if (verdict == VERDICT_START) return NULL;
+        if (verdict == VERDICT_REFUSE) return err_new(ERR_REFUSED, "%s", s->reason);
+        if (verdict == VERDICT_RESTORE) {
+            err_t e = restore_shard(g, s);
+            if (e) return e;
+            continue;
+        }
+        if (is_report_due(g, verdict)) report_wait(s, verdict);
+        sleep(POLL_SECONDS);
+    }
+}
+
+/* A restore blocks its loop, and survives a kill. Process 1 ignores a signal without a handler. */
+static void exit_at_once(int number)
+{
+    (void)number;
+    _exit(EXIT_FINE);
+}
+
+static err_t guard_shards(struct config *const *shards, size_t count, bool *is_outdated)
+{
+    struct guard g = {.count = count};
+    signal(SIGTERM, exit_at_once);
+    signal(SIGINT, exit_at_once);
+    err_t e = seal_keys_load(fs_real(), shards[0]->store.backup_key_file, &g.keys);
+    if (!e) e = real_loop_new(&g.loop);
+    for (size_t i = 0; !e && i < count; i++) {
+        const struct config *c = g.shards[i].config = shards[i];
+        g.shards[i].source = (struct backup_source){
+            fs_real(), &g.loop->tasks,    object_store_options_of(c),
+            &g.keys,   c->broker.cluster, c->broker.name,
+        };
+    }
+    if (!e) e = run_rounds(&g, is_outdated);
+    real_loop_free(g.loop);
+    seal_keys_wipe(&g.keys);
+    return e;
+}
+
+err_t empty_store_guard(struct config *const *shards, size_t count, bool *is_outdated)
+{
+    const struct config *c = shards[0];
+    bool is_slave = c->store.role == SLAVE && !has_elections(c);
+    bool has_backup = c->store.backup_key_file && c->store.backup_enable;
+    err_t e = has_backup && !is_slave ? guard_shards(shards, count, is_outdated) : NULL;
+    return e || *is_outdated ? e : start_anew_forget(c->store.root);
+}
