@@ -35,6 +35,7 @@ nav:
       - Apache Camel: how-to/camel.md
       - MQTT devices: how-to/mqtt.md
       - HTTP messaging: how-to/http-messaging.md
+      - Restore a topic: how-to/restore-a-topic.md
       - Mirrors: how-to/mirror.md
       - Migrate with a mirror: how-to/migrate-with-a-mirror.md
       - Rules: how-to/rules.md

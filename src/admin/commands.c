@@ -5,7 +5,7 @@
 
 /* Short forms first: they are what --help begins with. */
 #define LISTS(X) \
-    X(topic_list_commands) X(topic_view_commands) X(topic_change_commands) \
+    X(topic_list_commands) X(topic_view_commands) X(topic_change_commands) X(topic_restore_commands) \
     X(topic_resize_commands) \
     X(topic_delete_commands) X(topic_perm_commands) X(topic_stats_commands) X(lite_commands) \
     X(static_commands) X(group_list_commands) X(group_view_commands) X(group_change_commands) \

@@ -164,6 +164,8 @@ const struct line world_broker[] = {
                                 "'rows':[{'clientId':'c','topic':'t/1'}],'message':'Client c sleeps.','session':{'queued':88}}"},
     {REQUEST_GET_BACKUP_STATUS, 0, "{'on':true,'lineage':'00ab','restorableMs':1796042445070,'checkedMs':1796042440000,'verification':{'startMs':1,'finished':true,'objects':4711}}"},
     {REQUEST_VERIFY_BACKUP, 0, "{'on':true}"},
+    {REQUEST_GET_TOPIC_RESTORE, 0, "{'broker':'a'}"},
+    {REQUEST_RESTORE_TOPIC, 0, "{'broker':'a','step':3,'finished':true,'point':1,'config':{},'messages':4711}"},
     {REQUEST_GET_CONNECTIONS, 0, "{'connections':[{'id':'c1','address':'10.0.1.1:7','user':'ann'}]}"},
     {REQUEST_CLOSE_CONNECTION, 0, ""},
     {REQUEST_GET_RESOURCE_USE, 0, "{'memoryBytes':4711}"},

@@ -127,6 +127,7 @@ static const struct row rows[] = {
     {"dlq list", BROKER, REQUEST_GET_TOPIC_STATS_INFO, "topic", "%DLQ%G", "G      a           2"},
     /* MQTT */
     {"backup status", BROKER, REQUEST_GET_BACKUP_STATUS, NULL, NULL, "00ab"},
+    {"topic restore T", BROKER, REQUEST_RESTORE_TOPIC, NULL, NULL, "4711"},
     {"backup verify", BROKER, REQUEST_VERIFY_BACKUP, NULL, NULL, "4711"},
     {"mqtt status", BROKER, REQUEST_GET_MQTT_STATE, NULL, NULL, "running on broker a"},
     {"mqtt clients", BROKER, REQUEST_GET_MQTT_STATE, "connectedOnly", "true", "\nc "},

@@ -17,6 +17,7 @@ room(backup
     restore.c
     survey.c
     tier_visit.c
+    topic_reader.c
     verify.c
     writer.c
   TESTS

@@ -19,6 +19,10 @@ room(broker
     backup/repeats.c
     backup/status.c
     backup/tables.c
+    topic_restore/copy.c
+    topic_restore/requests.c
+    topic_restore/run.c
+    topic_restore/source.c
     breaks/broadcasters.c
     breaks/feature.c
     breaks/leftovers.c

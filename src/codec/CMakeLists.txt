@@ -52,6 +52,7 @@ room(codec
     body/body_stats.c
     body/body_subscription.c
     body/body_topic_config.c
+    body/body_topic_restore.c
     body/body_transaction.c
     body/body_why.c
     body/body_audit.c

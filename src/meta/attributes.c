@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "base/units.h"
+#include "codec/body/body_topic_restore.h"
 #include "codec/dedup.h"
 #include "codec/transaction_owner.h"
 
@@ -29,6 +30,7 @@ static const struct rule topic_rules[] = {
     {"reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
     {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
     {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
+    {ATTRIBUTE_RESTORING, true, TEXT, NULL, 0, 0, UNIT_NONE},
     {ATTRIBUTE_OWNER_ONLY, true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
 };
 
@@ -262,6 +264,8 @@ static err_t check_edit(const struct rule_set *set, const struct attributes *now
     if (removes && !there) return err_new(ERR_REFUSED, "attempt to delete a nonexistent key: %.*s", SLICE_ARG(key));
     const struct rule *rule = find_rule(set, key);
     if (!rule) return err_new(ERR_REFUSED, "unsupported key: %.*s", SLICE_ARG(key));
+    if (now && !there && slice_eq(key, SLICE(ATTRIBUTE_RESTORING)))
+        return err_new(ERR_REFUSED, "the topic exists, and a restore never mixes messages; choose another name with --as");
     if (there && !rule->changeable)
         return err_new(ERR_REFUSED, "attempt to update an unchangeable attribute. key: %.*s", SLICE_ARG(key));
     return removes ? NULL : check_value(rule, value);

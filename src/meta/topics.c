@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/memory_budget.h"
+#include "codec/body/body_topic_restore.h"
 #include "codec/lmq.h"
 #include "codec/dedup_route.h"
 #include "meta/attributes.h"
@@ -110,7 +111,6 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     if (!topic) {
         topic = must_zero(sizeof *topic);
         topic->memory = ARENA_EMPTY;
-        topic->closed = topic_name_is_closed(copy.name);
         topic->system = topic_name_is_system(copy.name);
         topic->made = ++t->made;
         map_put(&t->map, copy.name, topic);
@@ -127,6 +127,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     flat_row_invalidate(&topic->row);
     topic->retention = retention_of_topic(&copy);
     topic->dedup_window_s = takes_copies(copy.name) ? 0 : dedup_window_of(&copy);
+    topic->closed = topic_name_is_closed(copy.name) || attribute(&copy, SLICE(ATTRIBUTE_RESTORING)).n;
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
     topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     return topic;

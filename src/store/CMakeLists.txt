@@ -5,6 +5,8 @@ room(store
     backup/restore.c
     backup/resume.c
     backup/source.c
+    backup/topic_extract.c
+    tier/segment/whole_index.c
     dispatch.c
     reconfigure.c
     store.c

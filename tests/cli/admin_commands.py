@@ -312,6 +312,7 @@ REFUSED = [
     ("broker drain nobody", "no broker group"), ("broker drain b-1 --cancel --dry-run", "only one of"),
     ("broker drain b-1 --route-poll 601", "between 0 and 600"), ("broker remove b-1 --yes --give-up some", "--give-up must"),
     ("topic resize Orders", "give --queues"), ("topic resize Orders --queues 0", "--queues"), ("topic resize Missing --queues 2", "does not exist"),
+    ("topic restore Gone --cluster none", "no cluster"),
     ("backup status --cluster none", "no cluster"), ("backup verify --cluster none", "no cluster"),
     ("connection close 0123", "is not open"), ("cluster diff", "FILE or --text"),
     ("broker config unset fileReservedTime", "keeps its own settings"),

@@ -276,6 +276,10 @@ flow_program(definitions_flow_test
 
 add_subdirectory(mqtt)
 
+flow_program(topic_restore_flow_test
+  SOURCES storage/topic_restore_flow.c consuming/group_kit.c
+  USES grpc_world admin fake_object_store)
+
 # A broker that is restored from its backup.
 flow_program(backup_flow_test
   SOURCES storage/backup_flow.c

@@ -19,6 +19,7 @@
 #include "codec/body/body_progress.h"
 #include "codec/body/body_queue.h"
 #include "codec/body/body_quota.h"
+#include "codec/body/body_topic_restore.h"
 #include "codec/body/body_register.h"
 #include "codec/body/body_loss.h"
 #include "codec/body/body_etcd.h"
@@ -55,6 +56,7 @@ static const struct bean *const beans[] = {
     &consumer_summaries_bean,
     &usage_report_bean,
     &quota_list_bean, &quota_change_bean, &quota_reply_bean, &creator_list_bean,
+    &topic_restore_request_bean, &topic_restore_report_bean,
     &change_preview_bean, &loss_report_bean, &etcd_report_bean,
     &cluster_members_bean, &stranded_definitions_bean, &drain_report_bean, &member_spec_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,

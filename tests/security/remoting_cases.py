@@ -360,6 +360,8 @@ def mqtt_cases():
     yield Case(90156, SUPER, answers=(1, INVALID))
     yield Case(90171, READ_CLUSTER)
     yield Case(90172, CHANGE_CLUSTER)
+    yield Case(90173, SUPER)
+    yield Case(90174, SUPER)
     yield Case(90180, [])
     yield Case(90185, CHANGE_CLUSTER, {}, {"subject": "user/absent", "limits": {"topics": 1}})
     yield Case(90186, CHANGE_CLUSTER, {}, {"subject": "user/absent"})

@@ -171,6 +171,34 @@ def measure_reads(run: Run) -> Rows:
         yield ["Anonymous memory after those reads, MiB", memory]
 
 
+def measure_topic_restore(run: Run) -> Rows:
+    """Restores a topic that has a quarter of the messages. No log file is deleted meanwhile."""
+    with broker_with_minio(run) as (broker, _), concurrent.futures.ThreadPoolExecutor() as pool:
+        count, server = broker.end_file(), broker.server
+        for _ in range(3):
+            broker.end_file(topic="Rest")
+        broker.catch_up()
+        skylark.wait_for("the backup", lambda: not broker.metric("backup_pending_bytes"))
+        broker.restart("fileReservedTime=72")
+
+        def disk_mib() -> float:
+            du = subprocess.run(["du", "-sk", str(server.directory)], capture_output=True)
+            return int(du.stdout.split()[0]) / 1024
+
+        memory, disk = [server.resident_mib("RssAnon")], [disk_mib()]
+        words = "topic", "restore", "mqload", "--as", "Restored", "--json", "-n", server.namesrv
+        restore = pool.submit(output_of, run.binary, "admin", *words)
+        while not restore.done():
+            time.sleep(0.02)
+            memory.append(server.resident_mib("RssAnon"))
+            disk.append(disk_mib())
+        if json.loads(restore.result())["groups"][0]["messages"] != count:
+            raise RuntimeError(f"the restore did not bring all {count} messages back")
+    label = f"Restoring a topic of {broker.file_bytes // MIB} MiB, a quarter of the store"
+    yield [f"{label}: peak of added anonymous memory, MiB", max(memory) - memory[0]]
+    yield [f"{label}: peak of added disk space, MiB", max(disk) - disk[0]]
+
+
 def count_reads(broker: Broker, **options: object) -> str:
     """Reads all queues for at most READ_LIMIT_S, and describes the requests that it took."""
     names = "object_store_requests_total", "object_store_bytes_total"
@@ -242,5 +270,6 @@ def measure(run: Run) -> Iterator[str]:
     )
     half_rate = int(statistics.median(sample["msgs_per_s"] for sample in sends[STORED]) / 2)
     rows = [*measure_lag(run, half_rate), *measure_reads(run), *measure_start(run)]
+    rows += measure_topic_restore(run)
     yield tables.table(["Figure", STORED], rows)
     yield measure_requests(run)

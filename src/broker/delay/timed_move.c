@@ -7,8 +7,6 @@
 #include "codec/stored/record.h"
 #include "store/replica.h"
 
-#define MOVE_GROUP SLICE("CID_RMQ_SYS_SKYLARK_MOVE")
-
 int64_t timed_read_moved(const struct broker *b)
 {
     int64_t moved = offsets_query(b->offsets, SLICE(TIMER_TOPIC), MOVE_GROUP, 0);

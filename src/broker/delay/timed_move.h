@@ -9,6 +9,8 @@
 
 #include "broker/state.h"
 
+#define MOVE_GROUP SLICE("CID_RMQ_SYS_SKYLARK_MOVE")
+
 /* Returns that offset; 0 if no timer has moved. */
 int64_t timed_moved(const struct broker *b);
 

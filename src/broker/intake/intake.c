@@ -80,6 +80,8 @@ static err_t check_queue(struct broker *b, const struct call *call, struct send_
 static err_t check_open(const struct topic *t, struct slice name)
 {
     if (t ? !t->closed : !topic_name_is_closed(name)) return NULL;
+    if (!topic_name_is_closed(name))
+        return err_new(ERR_NO_PERMISSION, "topic %.*s takes no messages until its restore is complete", SLICE_ARG(name));
     return err_new(ERR_NO_PERMISSION, "Sending message to topic[%.*s] is forbidden.", SLICE_ARG(name));
 }
 

@@ -7,6 +7,7 @@
 
 #include "broker/breaks/breaks.h"
 #include "broker/intake/delay.h"
+#include "broker/pop/replay.h"
 #include "broker/replicated/replicated.h"
 
 #include "base/log.h"
@@ -32,7 +33,6 @@ struct rebuild {
     struct pop *pop;
     struct leases leases;            /* the worker's while it reads */
     struct buf retries;              /* of struct stored_retry */
-    struct arena arena;
     struct buf scratch;
     char *revive_topic;
     char *own_broker;
@@ -123,34 +123,34 @@ void rebuild_forget_recent(struct pop *p)
 /* --- reading the log. Thread: worker --- */
 
 /* Each record lies in the log twice when it waited in the wheel: the first one counts. */
-static bool is_first(const struct rebuild *r, const struct message *m, int32_t *queue_id)
+static bool is_first(struct slice revive, const struct message *m, int32_t *queue_id)
 {
-    struct slice revive = slice_text(r->revive_topic);
     *queue_id = m->queue_id;
     if (slice_eq(m->topic, revive)) return !properties_get(m->properties, SLICE("TIMER_OUT_MS")).n;
     if (!slice_eq(m->topic, SLICE(TIMER_TOPIC)) || !slice_eq(properties_get(m->properties, SLICE("REAL_TOPIC")), revive)) return false;
     return !properties_get(m->properties, SLICE("TIMER_ROLL_TIMES")).n && slice_to_i32(properties_get(m->properties, SLICE("REAL_QID")), queue_id);
 }
 
-static void take_record(struct rebuild *r, const struct message *m, int32_t queue_id)
+bool pop_replay_record(struct leases *l, struct slice revive_topic, struct slice own_broker, const struct message *m)
 {
+    int32_t queue_id;
+    if (!is_first(revive_topic, m, &queue_id)) return false;
+    struct arena arena = ARENA_EMPTY;
     struct pop_record record;
     enum pop_record_kind kind = pop_record_kind_of(properties_get(m->properties, SLICE("TAGS")));
-    if (kind != POP_NO_RECORD && pop_record_read(kind, m->body, &r->arena, &record)) {
+    if (kind != POP_NO_RECORD && pop_record_read(kind, m->body, &arena, &record)) {
         record.revive_queue = queue_id;
-        leases_apply(&r->leases, &record, slice_text(r->own_broker));
+        leases_apply(l, &record, own_broker);
     }
-    arena_done(&r->arena);
-    r->arena = ARENA_EMPTY;
+    arena_done(&arena);
+    return true;
 }
 
 static bool take(struct store_tail *t, const struct message *m)
 {
     struct rebuild *r = LIST_OWNER(t, struct rebuild, tail);
-    int32_t queue_id;
-    if (is_first(r, m, &queue_id)) {
-        take_record(r, m, queue_id);
-    } else if (topic_name_is_retry(m->topic) && properties_get(m->properties, SLICE("ORIGIN_GROUP")).n) {
+    bool is_of_pop = pop_replay_record(&r->leases, slice_text(r->revive_topic), slice_text(r->own_broker), m);
+    if (!is_of_pop && topic_name_is_retry(m->topic) && properties_get(m->properties, SLICE("ORIGIN_GROUP")).n) {
         struct stored_retry retry = {hash_of(m, &r->scratch), m->log_offset, m->store_ms};
         buf_put(&r->retries, &retry, sizeof retry);
     }
@@ -246,7 +246,7 @@ static void done(struct store_tail *t, err_t e)
 
 /* --- the file --- */
 
-static err_t decode(struct slice bytes, struct leases *l, int64_t *log_offset)
+err_t pop_replay_snapshot(struct slice bytes, struct leases *l, int64_t *log_offset)
 {
     size_t n = bytes.n;
     if (n < HEAD_BYTES + CRC_BYTES || memcmp(bytes.p, magic, sizeof magic) || get_be32(bytes.p + 4) != VERSION)
@@ -266,7 +266,7 @@ struct loading {
 static err_t decode_one(void *ctx, struct slice text)
 {
     struct loading *l = ctx;
-    return decode(text, l->leases, &l->log_offset);
+    return pop_replay_snapshot(text, l->leases, &l->log_offset);
 }
 
 static void encode_file(void *ctx, struct buf *out)
@@ -414,7 +414,6 @@ err_t rebuild_begin(struct pop *p)
     timer_init(&p->save, on_save, p);
     struct rebuild *r = must_zero(sizeof *r);
     r->leases = LEASES_EMPTY;
-    r->arena = ARENA_EMPTY;
     int64_t log_offset = 0;
     bool found = load(p, &r->leases, &log_offset);
     /* The next start would trust a snapshot that is ahead, once the log has grown past it. */

@@ -3,7 +3,7 @@
 #include "codec/stored/record.h"
 #include "store/queue/queues.h"
 #include "store/tier/manifest/objects.h"
-#include "store/tier/segment/layout.h"
+#include "store/tier/segment/whole_index.h"
 
 #include <stdlib.h>
 
@@ -68,20 +68,6 @@ void repack_done(struct repack *r)
 
 /* --- The live entries of an index --- */
 
-struct index_source {
-    struct segment_source source;
-    struct slice bytes;
-};
-
-static bool read_index(struct segment_source *source, uint32_t object, int64_t position,
-                       size_t size, uint8_t *out)
-{
-    struct slice bytes = LIST_OWNER(source, struct index_source, source)->bytes;
-    if (object != SEGMENT_INDEX_OBJECT || (size_t)position + size > bytes.n) return false;
-    memcpy(out, bytes.p + position, size);
-    return true;
-}
-
 static bool list_queue(struct repack *r, struct segment_source *source, uint32_t topic,
                        const struct manifest_queue *q)
 {
@@ -114,11 +100,9 @@ static int compare_items(const void *left, const void *right)
 
 static bool list_items(struct repack *r, struct buf *index)
 {
-    enum { LOW_FLAGS_AT = 7 };
     const struct manifest *m = r->manifest;
-    struct index_source source = {{.read = read_index}, buf_slice(index)};
-    if (index->n < PART_HEADER_BYTES) return false;
-    index->p[LOW_FLAGS_AT] |= PART_IS_LAST; /* The lookups take it for the only part. */
+    struct whole_index source;
+    if (!whole_index_init(&source, index)) return false;
     buf_clear(&r->items);
     r->end = 0;
     r->read_indexes++;

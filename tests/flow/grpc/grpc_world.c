@@ -79,7 +79,7 @@ static void open_broker(void *ctx)
     struct broker_options o = {
         .loop = b->loop, .fs = sim_fs_disk(b->disk), .config = &b->config,
         .seed = (uint64_t)s->index + 7, .listen = address(broker_ips[s->index], BROKER_PORT),
-        .advertised = address(broker_ips[s->index], BROKER_PORT),
+        .advertised = address(broker_ips[s->index], BROKER_PORT), .objects = s->world->objects,
     };
     EXPECT_OK(broker_new(&o, &b->broker));
 }

@@ -44,6 +44,7 @@ struct grpc_world {
     struct rpc_listener *names_port;
     struct world_broker brokers[WORLD_BROKERS_MAX];
     int broker_count;
+    struct object_store_options objects; /* of brokers that start from now on */
     struct proxy *proxy;
     struct grpc_server *server;
     const struct grpc_service *service;

@@ -142,7 +142,8 @@ static const char direct_readers[] =
     "getSyncStateSet,decodeMessageId,dumpCompactionLog,exportMetadataInRocksDB,";
 
 static const char writers[] =
-    ",topic resize,topic create,topic update,group create,group update,group delete,group clone,"
+    ",topic restore,"
+    "topic resize,topic create,topic update,group create,group update,group delete,group clone,"
     "group drop-class,message send,message resend,dlq resend,dlq edit,dlq dismiss,"
     "timer cancel,transaction resume,cluster forget,cluster adopt,cluster repair,"
     "cluster apply,broker drain,broker remove,broker config set,broker config unset,"

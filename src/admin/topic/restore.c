@@ -1,0 +1,436 @@
+/* skylark admin topic restore. Its steps and its marker: src/broker/topic_restore/README.md. */
+#include "admin/topic/topic.h"
+
+#include "codec/body/body_topic_restore.h"
+
+#include <inttypes.h>
+
+enum { POLL_MS = 200, TIMEOUT_MS = 15000 };
+
+/* One broker group's share of the topic. */
+struct share {
+    struct admin_broker broker;
+    struct topic_restore_report report;
+    int64_t point, log_offset;
+};
+
+struct restore {
+    struct topic_restore_request request;
+    struct share *shares;
+    size_t count;
+    int32_t marked_step; /* RESTORE_NONE until the topic is created. */
+    bool is_resumed;
+    job_phase *next;
+};
+
+static void fail_at(struct job *job, const struct admin_broker *broker, struct slice why)
+{
+    const struct restore *r = job->state;
+    struct slice name = broker->name.n ? broker->name : broker->address;
+    job_fail(job, err_new(ERR_REFUSED, "%.*s: %.*s%s", SLICE_ARG(name), SLICE_ARG(why),
+                          r->marked_step ? ". The restore is unfinished: run this command again to "
+                                           "continue, or delete the topic to give up"
+                                         : ""));
+}
+
+/* Returns false if it has ended the job. */
+static bool check_replies(struct job *job)
+{
+    const struct restore *r = job->state;
+    for (size_t i = 0; i < job->replies.list.count; i++) {
+        struct reply *reply = job->replies.list.items[i];
+        if (!reply->code) continue;
+        if (reply_is_refusal(reply) || (reply->silent && !r->marked_step)) {
+            job_end_with(job, &(struct replies){{&reply, 1}});
+        } else {
+            fail_at(job, &reply->broker,
+                    reply->code == ERR_NOT_SUPPORTED ? SLICE("its release cannot restore a topic")
+                                                     : reply->text);
+        }
+        return false;
+    }
+    admin_renew_deadline(job->admin);
+    return true;
+}
+
+/* --- one step on all groups --- */
+
+static void on_reports(struct job *job);
+
+static void ask_shares(struct job *job, int32_t code)
+{
+    const struct restore *r = job->state;
+    for (size_t i = 0; i < r->count; i++) {
+        struct topic_restore_request body = r->request;
+        body.point = r->shares[i].point;
+        body.log_offset = r->shares[i].log_offset;
+        struct request request = {.code = code,
+                                  .body = job_encode(job, &topic_restore_request_bean, &body)};
+        job_ask(job, &r->shares[i].broker, &request, NULL);
+    }
+    job_wait(job, on_reports);
+}
+
+static void poll_step(struct job *job)
+{
+    job_forget(job);
+    ask_shares(job, REQUEST_GET_TOPIC_RESTORE);
+}
+
+static void on_reports(struct job *job)
+{
+    struct restore *r = job->state;
+    int64_t done = 0, total = 0;
+    bool is_running = false;
+    if (!check_replies(job)) return;
+    for (size_t i = 0; i < r->count; i++) {
+        struct topic_restore_report *report = &r->shares[i].report;
+        if (!job_read(job, job->replies.list.items[i], &topic_restore_report_bean, report) ||
+            report->step < r->request.step ||
+            (r->shares[i].point && report->is_finished && !report->config)) {
+            fail_at(job, &r->shares[i].broker,
+                    SLICE("its restore has ended, as after a restart or failover"));
+            return;
+        }
+        is_running |= r->request.step && !report->is_finished;
+        done += report->is_finished ? report->total_bytes : report->bytes;
+        total += report->total_bytes;
+    }
+    if (total && r->request.step == RESTORE_MESSAGES) job_progress(job, done, total);
+    if (is_running) {
+        job_pause(job, POLL_MS, poll_step);
+    } else {
+        r->next(job);
+    }
+}
+
+static void run_step(struct job *job, int32_t step, job_phase *next)
+{
+    struct restore *r = job->state;
+    r->request.step = step;
+    r->next = next;
+    job_keep(job);
+    ask_shares(job, step ? REQUEST_RESTORE_TOPIC : REQUEST_GET_TOPIC_RESTORE);
+}
+
+/* --- the marker --- */
+
+static struct slice marker_source(struct job *job)
+{
+    const struct topic_restore_request *q = &((const struct restore *)job->state)->request;
+    return job_text(job, "%.*s:%.*s:%.*s", SLICE_ARG(q->topic), SLICE_ARG(q->from_broker),
+                    SLICE_ARG(q->lineage));
+}
+
+static void set_marker(struct job *job, int32_t step)
+{
+    struct restore *r = job->state;
+    struct slice source = marker_source(job),
+                 text = job_text(job, "%d/%.*s", step, SLICE_ARG(source));
+    for (size_t i = 0; i < r->count; i++) {
+        struct share *s = &r->shares[i];
+        s->point = s->report.point;
+        s->log_offset = s->report.log_offset;
+        text = job_text(job, "%.*s/%" PRId64 ":%" PRId64 ":%.*s", SLICE_ARG(text), s->point,
+                        s->log_offset, SLICE_ARG(s->report.broker));
+    }
+    r->request.marker = text;
+    r->marked_step = step;
+}
+
+static bool read_number(struct slice *rest, char separator, int64_t *out)
+{
+    struct slice text;
+    return slice_split(rest, separator, &text) && slice_to_i64(text, out);
+}
+
+/* Keeps the shares that the marker names, unless an earlier run has already opened them. */
+static err_t adopt_marker(struct job *job)
+{
+    struct restore *r = job->state;
+    struct slice rest = r->request.marker, part;
+    size_t kept = 0;
+    int64_t step, point, log_offset;
+    if (!read_number(&rest, '/', &step) || step < RESTORE_MESSAGES || step > RESTORE_WAITING ||
+        !slice_split(&rest, '/', &part) || !slice_eq(part, marker_source(job)))
+        return err_new(ERR_EXISTS,
+                       "topic %.*s is being restored from another source; repeat that command, or "
+                       "choose another name with --as",
+                       SLICE_ARG(r->request.target));
+    while (slice_split(&rest, '/', &part) && read_number(&part, ':', &point) &&
+           read_number(&part, ':', &log_offset)) {
+        size_t i = kept;
+        while (i < r->count && !slice_eq(r->shares[i].report.broker, part))
+            i++;
+        if (i == r->count)
+            return err_new(ERR_REFUSED, "the unfinished restore also needs broker group %.*s",
+                           SLICE_ARG(part));
+        struct share share = {r->shares[i].broker, r->shares[i].report, point, log_offset};
+        if (step == RESTORE_WAITING && !share.report.marker.n) continue;
+        r->shares[i] = r->shares[kept];
+        r->shares[kept++] = share;
+    }
+    r->count = kept;
+    r->marked_step = (int32_t)step;
+    r->is_resumed = true;
+    return NULL;
+}
+
+/* Saves the topic on each group with the present marker, or without one if it is empty. */
+static void save_topic(struct job *job, job_phase *next)
+{
+    const struct restore *r = job->state;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct share *s = &r->shares[i];
+        const struct topic_config *c = s->report.config;
+        struct create_topic_header *h = job_take(job, sizeof *h);
+        *h = (struct create_topic_header){
+            .topic = r->request.target,
+            .default_topic = SLICE("TBW102"),
+            .topic_filter_type =
+                slice_text(topic_filter_names[c->filter == TOPIC_FILTER_MULTI_TAG]),
+            .read_queue_nums = c->read_queues,
+            .write_queue_nums = c->write_queues,
+            .perm = r->marked_step == RESTORE_MESSAGES ? 0 : c->perm,
+            .order = c->order,
+            .topic_sys_flag = c->sys_flag,
+        };
+        header_set(h, create_topic, topic_sys_flag);
+        for (size_t k = 0; !s->report.has_target && k < c->attributes.count; k++) {
+            const struct pair *a = &c->attributes.items[k];
+            struct slice key = job_text(job, "%.*s%c", SLICE_ARG(a->key), 0);
+            topic_add_attribute(job, (const char *)key.p, a->value, &h->attributes);
+        }
+        if (r->request.marker.n) {
+            topic_add_attribute(job, ATTRIBUTE_RESTORING, r->request.marker, &h->attributes);
+        } else {
+            h->attributes = SLICE("-" ATTRIBUTE_RESTORING);
+        }
+        struct request request = {
+            .code = REQUEST_UPDATE_AND_CREATE_TOPIC, .kind = &create_topic_kind, .header = h};
+        job_ask(job, &s->broker, &request, NULL);
+    }
+    job_wait(job, next);
+}
+
+/* --- the phases, last first --- */
+
+static int64_t last_deletion_ms(const struct restore *r)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct topic_restore_report *report = &r->shares[i].report;
+        if (report->config && report->deleted_ms > last_ms) last_ms = report->deleted_ms;
+    }
+    return last_ms;
+}
+
+static void report_notes(struct job *job)
+{
+    const struct restore *r = job->state;
+    struct table *notes = outcome_texts(&job->outcome, "notes");
+    row_text(notes,
+             SLICE("Not restored: store times, open transactions, dead letters, retries of push "
+                   "consumers, retries in the tier, lite topics, and deleted groups' settings."));
+    if (job->bad)
+        row_text(notes, SLICE("The missing messages were already lost or corrupt at that point."));
+    if (last_deletion_ms(r))
+        row_text(notes, job_text(job,
+                                 "An earlier topic of this name was left out; --time %" PRId64
+                                 " restores that one.",
+                                 last_deletion_ms(r) - 1));
+    if (r->shares[0].report.config->order)
+        row_text(notes, job_text(job,
+                                 "To record its order on the name servers, run 'skylark admin "
+                                 "topic update %.*s --order true'.",
+                                 SLICE_ARG(r->request.target)));
+}
+
+static void report_result(struct job *job)
+{
+    static const struct column columns[] = {
+        {"broker", CELL_TEXT},    {"pointTime", CELL_TIME}, {"messages", CELL_NUMBER},
+        {"waiting", CELL_NUMBER}, {"offsets", CELL_NUMBER}, {"missing", CELL_NUMBER},
+    };
+    const struct restore *r = job->state;
+    if (!check_replies(job)) return;
+    outcome_text(&job->outcome, SLICE("topic"), r->request.target);
+    outcome_flag(&job->outcome, "resumed", r->is_resumed);
+    struct table *table = OUTCOME_TABLE(&job->outcome, "groups", columns);
+    for (size_t i = 0; i < r->count; i++) {
+        const struct topic_restore_report *report = &r->shares[i].report;
+        row_text(table, report->broker);
+        row_time(table, report->point_ms);
+        row_number(table, report->messages);
+        row_number(table, report->waiting);
+        row_number(table, report->offsets);
+        row_number(table, report->missing);
+        job->bad |= report->missing > 0;
+    }
+    table_sort(table, 1);
+    report_notes(job);
+    job_end(job);
+}
+
+static void open_topic(struct job *job)
+{
+    ((struct restore *)job->state)->request.marker = SLICE("");
+    save_topic(job, report_result);
+}
+
+static void run_marked_step(struct job *job);
+
+static void on_messages_copied(struct job *job)
+{
+    set_marker(job, RESTORE_WAITING);
+    save_topic(job, run_marked_step);
+}
+
+static void run_marked_step(struct job *job)
+{
+    int32_t step = ((const struct restore *)job->state)->marked_step;
+    if (check_replies(job))
+        run_step(job, step, step == RESTORE_MESSAGES ? on_messages_copied : open_topic);
+}
+
+/* A share that ended with another group's last deletion belongs to an earlier topic. */
+static void drop_empty_shares(struct restore *r)
+{
+    int64_t deleted_ms = last_deletion_ms(r);
+    size_t kept = 0;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct topic_restore_report *report = &r->shares[i].report;
+        bool is_earlier = report->is_deleted && report->point_ms < deleted_ms;
+        if (report->config && !is_earlier) r->shares[kept++] = r->shares[i];
+    }
+    r->count = kept;
+}
+
+static err_t check_points(const struct restore *r)
+{
+    for (size_t i = 0; r->request.time_ms && i < r->count; i++) {
+        const struct topic_restore_report *report = &r->shares[i].report;
+        if (!report->point)
+            return err_new(ERR_NOT_FOUND,
+                           "the backup of %.*s does not reach back to that time; see 'skylark "
+                           "admin backup status'",
+                           SLICE_ARG(report->broker));
+        if (report->point_ms > r->request.time_ms)
+            return err_new(ERR_EXISTS,
+                           "a restore of a later point is unfinished; continue it without --time, "
+                           "or delete topic %.*s",
+                           SLICE_ARG(r->request.target));
+    }
+    return NULL;
+}
+
+static void on_planned(struct job *job)
+{
+    struct restore *r = job->state;
+    err_t e = check_points(r);
+    if (!r->is_resumed) drop_empty_shares(r);
+    if (!e && !r->count)
+        e = err_new(ERR_NOT_FOUND, "the backup has no topic %.*s%s", SLICE_ARG(r->request.topic),
+                    r->request.time_ms ? " at that time" : "");
+    if (e) {
+        job_fail(job, e);
+        return;
+    }
+    if (!r->is_resumed) set_marker(job, RESTORE_MESSAGES);
+    save_topic(job, run_marked_step);
+}
+
+static void on_surveyed(struct job *job)
+{
+    struct restore *r = job->state;
+    struct slice *marker = &r->request.marker;
+    bool exists = false;
+    for (size_t i = 0; i < r->count; i++) {
+        struct slice found = r->shares[i].report.marker;
+        exists |= r->shares[i].report.has_target;
+        if (found.n && (!marker->n || found.p[0] > marker->p[0])) *marker = found;
+    }
+    err_t e = marker->n ? adopt_marker(job) : NULL;
+    if (exists && !marker->n)
+        e = err_new(ERR_EXISTS,
+                    "topic %.*s exists, and a restore never mixes messages; choose another name "
+                    "with --as, or delete it first",
+                    SLICE_ARG(r->request.target));
+    if (e) {
+        job_fail(job, e);
+        return;
+    }
+    if (r->request.from_broker.n && r->count) r->count = 1;
+    run_step(job, RESTORE_PLAN, on_planned);
+}
+
+static void survey(struct job *job)
+{
+    struct restore *r = job->state;
+    const struct admin_failures *down =
+        job->masterless.list.count ? &job->masterless : &job->absent;
+    if (down->list.count && !r->request.from_broker.n) {
+        fail_at(job, &down->list.items[0].broker,
+                SLICE("it has no master, and may have had a part of the topic; start it, or use "
+                      "--from-broker for each group"));
+        return;
+    }
+    job->masterless = (struct admin_failures){0};
+    r->count = job->brokers.list.count;
+    r->shares = job_take(job, r->count * sizeof *r->shares);
+    for (size_t i = 0; i < r->count; i++)
+        r->shares[i].broker = job->brokers.list.items[i].broker;
+    run_step(job, RESTORE_NONE, on_surveyed);
+}
+
+static void restore_topic(struct job *job)
+{
+    struct restore *r = job_take(job, sizeof *r);
+    struct topic_restore_request *q = &r->request;
+    job->state = r;
+    q->topic = job_param(job, "topic");
+    q->target = param_has(job->params, "as") ? job_param(job, "as") : q->topic;
+    q->from_broker =
+        param_has(job->params, "from-broker") ? job_param(job, "from-broker") : SLICE("");
+    q->lineage = param_has(job->params, "lineage") ? job_param(job, "lineage") : SLICE("");
+    err_t e = param_time(job->params, "time", job->now_ms, 0, &q->time_ms);
+    if (!e && param_has(job->params, "time") && q->time_ms <= 0)
+        e = err_new(ERR_USAGE, "--time needs a time such as -2h or 2026-11-30T12:00:00");
+    if (!e && q->lineage.n && !q->from_broker.n)
+        e = err_new(ERR_USAGE, "--lineage needs --from-broker");
+    if (e) {
+        job_fail(job, e);
+    } else {
+        job_brokers(job, survey);
+    }
+}
+
+static const struct param params[] = {
+    {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
+    {"time", NULL, PARAM_VALUE, "TIME",
+     "The last point up to this time (default: the newest that has the topic)."},
+    {"as", NULL, PARAM_VALUE, "TOPIC", "Restore it under this name."},
+    {"from-broker", NULL, PARAM_VALUE, "NAME",
+     "Read only this broker group's backup, such as a retired one's."},
+    {"lineage", NULL, PARAM_VALUE, "ID", "Choose among several backups of that group."},
+    {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only the broker groups of this cluster."},
+    {.name = NULL},
+};
+
+const struct command topic_restore_commands[] = {
+    {
+        .name = "topic restore",
+        .params = params,
+        .start = restore_topic,
+        .timeout_ms = TIMEOUT_MS,
+        .summary = "Bring a topic back from the backup, with its messages and offsets.",
+        .help = "Create a topic from the backup, with its messages, delayed messages and consumer\n"
+                "offsets. It is closed to clients meanwhile. After an interruption, run the same\n"
+                "command again. Exit with 1 if messages are missing.\n\n"
+                "Example:\n"
+                "  skylark admin topic restore Orders --time -2h --as OrdersBefore\n",
+        .result = "topic! resumed:bool! groups:[broker! pointTime:time! messages:int! waiting:int! "
+                  "offsets:int! missing:int!]! notes:texts!",
+    },
+    {.name = NULL},
+};

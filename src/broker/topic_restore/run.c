@@ -1,0 +1,271 @@
+/* Runs the phases of a restore, one at a time and each in a turn of its own. */
+#include "broker/topic_restore/restore.h"
+
+#include "broker/intake/intake.h"
+#include "codec/stored/copy_place.h"
+#include "codec/stored/record.h"
+#include "store/backup.h"
+
+#include <stdlib.h>
+
+enum { TURN_RECORDS = 1024, TURN_BYTES = 1 << 20, POLL_MS = 20 };
+
+static void free_if_unused(struct topic_restore *r)
+{
+    if (r->pending || r->reader) return;
+    restore_source_done(&r->source);
+    buf_done(&r->properties);
+    buf_done(&r->scratch);
+    arena_done(&r->arena);
+    err_free(r->error);
+    free(r);
+}
+
+static void schedule(struct topic_restore *r, err_t e)
+{
+    if (r->error) {
+        err_drop(e, "the first error is reported");
+    } else {
+        r->error = e;
+    }
+    if (r->error) r->phase = NULL;
+    if (r->is_abandoned) {
+        free_if_unused(r);
+    } else if (!r->pending && !r->is_reading && !r->timer.armed) {
+        timer_start(r->broker->tasks, &r->timer, r->phase ? 0 : RESTORE_IDLE_MS);
+    }
+}
+
+void topic_restore_resume(void *restore, err_t e)
+{
+    struct topic_restore *r = restore;
+    if (e && intake_timed_out(e)) {
+        err_drop(e, "the step ends only when the log is final");
+        e = NULL;
+    }
+    r->pending--;
+    schedule(r, e);
+}
+
+/* Invariant TR1. */
+static err_t check_marker(const struct topic_restore *r)
+{
+    const struct topic *target = topics_find(r->broker->topics, r->request.target);
+    struct slice marker =
+        target ? topic_attribute(&target->config, SLICE(ATTRIBUTE_RESTORING)) : SLICE("");
+    if (r->request.step == RESTORE_PLAN || (marker.n && slice_eq(marker, r->request.marker)))
+        return NULL;
+    return err_new(ERR_REFUSED, "topic %.*s is not marked for this restore",
+                   SLICE_ARG(r->request.target));
+}
+
+static void on_timer(void *ctx)
+{
+    struct topic_restore *r = ctx;
+    if (!r->phase) {
+        topic_restore_abandon(r->broker);
+        return;
+    }
+    err_t e = check_marker(r);
+    schedule(r, e ? e : r->phase(r));
+}
+
+/* --- the phases, last first --- */
+
+static err_t await_log(struct topic_restore *r)
+{
+    struct broker *b = r->broker;
+    const char *why;
+    if (!store_is_working(b->store, &why)) return err_new(ERR_NOT_AVAILABLE, "%s", why);
+    if (store_log_final(b->store) >= r->report.log_offset &&
+        saver_is_clean(topics_saver(b->topics))) {
+        r->phase = NULL;
+    } else {
+        timer_start(b->tasks, &r->timer, POLL_MS);
+    }
+    return NULL;
+}
+
+static void on_saved(struct saver_waiter *waiter, err_t e)
+{
+    topic_restore_resume(LIST_OWNER(waiter, struct topic_restore, saved), e);
+}
+
+static err_t save_step(struct topic_restore *r)
+{
+    if (!store_settle_log(r->broker->store))
+        return err_new(ERR_IO, "the commit log cannot be written");
+    r->report.log_offset = store_log_max(r->broker->store);
+    r->phase = await_log;
+    r->pending++;
+    r->saved.done = on_saved;
+    offsets_when_saved(r->broker->offsets, &r->saved);
+    return NULL;
+}
+
+static err_t begin_waiting(struct topic_restore *r);
+
+static err_t end_pass(struct topic_restore *r)
+{
+    if (r->is_scanned) return save_step(r);
+    r->is_scanned = true;
+    r->phase = r->request.step == RESTORE_WAITING ? begin_waiting : save_step;
+    restore_source_settle(&r->source);
+    return restore_copy_offsets(r);
+}
+
+static err_t copy_portion(struct topic_restore *r)
+{
+    const struct topic *target = topics_find(r->broker->topics, r->request.target);
+    err_t e = NULL;
+    if (r->source.has_too_many_waiting)
+        return err_new(
+            ERR_REFUSED,
+            "the topic had over %d delayed messages at once; restore the whole store instead",
+            RESTORE_WAITING_MAX);
+    if (!r->records.n) {
+        r->is_reading = topic_reader_next(r->reader);
+        return r->is_reading ? NULL : end_pass(r);
+    }
+    for (size_t n = 0, bytes = 0; !e && r->records.n && n < TURN_RECORDS && bytes < TURN_BYTES;
+         n++) {
+        struct message m;
+        record_read(r->records, &m);
+        r->records = slice_skip(r->records, m.record_bytes);
+        bytes += m.record_bytes;
+        e = r->is_scanned ? restore_copy_waiting(r, target, &m)
+                          : restore_copy_message(r, target, &m);
+    }
+    return e;
+}
+
+/* Thread: worker. */
+static bool note_restored(struct store_tail *tail, const struct message *m)
+{
+    struct topic_restore *r = LIST_OWNER(tail, struct topic_restore, tail);
+    if (slice_eq(copy_destination(m), r->request.target) ||
+        restore_retry_group(m, r->request.target).n) {
+        int64_t restored = copy_number(m, RESTORED_PROPERTY);
+        if (restored > r->waiting_restored) r->waiting_restored = restored;
+    }
+    return !r->is_abandoned;
+}
+
+static void on_tail_read(struct store_tail *tail, err_t e)
+{
+    topic_restore_resume(LIST_OWNER(tail, struct topic_restore, tail), e);
+}
+
+static err_t begin_waiting(struct topic_restore *r)
+{
+    if (r->source.waiting_from == INT64_MAX) return save_step(r);
+    topic_reader_seek_log(r->reader, r->source.waiting_from);
+    r->phase = copy_portion;
+    if (r->request.log_offset >= store_log_max(r->broker->store)) return NULL;
+    r->pending++;
+    r->tail = (struct store_tail){note_restored, on_tail_read};
+    store_tail(r->broker->store, r->request.log_offset, &r->tail);
+    return NULL;
+}
+
+void topic_restore_advance(struct topic_restore *r, const struct topic_restore_request *request)
+{
+    r->request.step = request->step;
+    r->request.marker = arena_copy(&r->arena, request->marker);
+    r->request.log_offset = request->log_offset;
+    for (int32_t i = 0; i < r->source.queue_count; i++)
+        r->source.queues[i].found_end = store_next_offset(r->broker->store, request->target, i);
+    r->phase = r->is_scanned ? begin_waiting : copy_portion;
+    timer_start(r->broker->tasks, &r->timer, 0);
+}
+
+static void search_point(struct topic_restore *r, int64_t time_ms)
+{
+    r->is_reading = true;
+    topic_reader_find(r->reader, r->request.point, time_ms);
+}
+
+/* A point without the topic says when it was deleted, so the search continues before that. */
+static err_t judge_point(struct topic_restore *r)
+{
+    struct topic_reader_status found = topic_reader_status(r->reader);
+    int64_t deleted_ms = r->source.deleted_ms;
+    if (!found.point && r->request.point)
+        return err_new(ERR_NOT_FOUND,
+                       "the point of this restore has expired; delete the topic, and start again");
+    if (found.point && !r->source.config && deleted_ms && !r->request.time_ms &&
+        !r->request.point) {
+        r->report.is_deleted = true;
+        search_point(r, (deleted_ms < found.point_ms ? deleted_ms : found.point_ms) - 1);
+        return NULL;
+    }
+    r->report = (struct topic_restore_report){
+        .config = r->source.config,
+        .point = found.point,
+        .point_ms = found.point_ms,
+        .is_deleted = r->report.is_deleted,
+        .deleted_ms = deleted_ms,
+    };
+    r->phase = NULL;
+    return NULL;
+}
+
+/* --- the reader's host --- */
+
+static err_t read_state(void *ctx, const struct backup_files *files)
+{
+    return restore_source_load(&((struct topic_restore *)ctx)->source, files);
+}
+
+static bool selects(void *ctx, const struct message *m)
+{
+    struct topic_restore *r = ctx;
+    return r->is_scanned ? restore_source_is_waiting(&r->source, m)
+                         : restore_source_scan(&r->source, m);
+}
+
+static void on_read(void *ctx, err_t e, struct slice records)
+{
+    struct topic_restore *r = ctx;
+    r->is_reading = false;
+    r->records = records;
+    schedule(r, e);
+}
+
+static void on_reader_released(void *ctx)
+{
+    struct topic_restore *r = ctx;
+    r->reader = NULL;
+    free_if_unused(r);
+}
+
+err_t topic_restore_new(struct broker *b, const struct backup_source *source, int64_t lineage,
+                        const struct topic_restore_request *request)
+{
+    static const struct topic_reader_host host = {read_state, selects, on_read, on_reader_released};
+    struct topic_restore *r = must_alloc(sizeof *r);
+    *r = (struct topic_restore){b, ARENA_EMPTY, .phase = judge_point};
+    bean_copy(&topic_restore_request_bean, request, &r->arena, &r->request);
+    buf_printf(&r->scratch, REVIVE_TOPIC_PREFIX "%s", source->cluster);
+    r->source.revive_topic = arena_copy(&r->arena, buf_slice(&r->scratch));
+    r->source.topic = r->request.topic;
+    timer_init(&r->timer, on_timer, r);
+    err_t e = topic_reader_new(source, lineage, r->request.topic, &host, r, &r->reader);
+    if (e) {
+        free_if_unused(r);
+        return e;
+    }
+    feature_set_topic_restore(b, r);
+    search_point(r, request->time_ms ? request->time_ms : INT64_MAX);
+    return NULL;
+}
+
+void topic_restore_abandon(struct broker *b)
+{
+    struct topic_restore *r = feature_topic_restore(b);
+    if (!r) return;
+    feature_set_topic_restore(b, NULL);
+    timer_stop(b->tasks, &r->timer);
+    r->is_abandoned = true;
+    topic_reader_free(r->reader);
+}

@@ -1,0 +1,292 @@
+#include "broker/topic_restore/source.h"
+
+#include "broker/breaks/table.h"
+#include "broker/delay/timed_move.h"
+#include "broker/pop/replay.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "codec/stored/timer_order.h"
+#include "meta/names.h"
+
+#include <stdlib.h>
+
+/* --- the tables --- */
+
+static struct slice table_text(const struct backup_files *files, enum table_id id)
+{
+    char name[TABLE_PATH_BYTES];
+    return backup_files_get(files, saved_table_path(id, "config", name));
+}
+
+/* Reads or skips the value of one member of a table. */
+typedef void row_reader(struct restore_source *s, struct slice key, struct json *j);
+
+static err_t read_rows(struct restore_source *s, struct slice text, const char *table,
+                       row_reader *read)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct json j;
+    if (!text.n) return NULL;
+    json_begin(&j, text, &arena);
+    for (bool is_object = json_object(&j); is_object && json_next(&j);) {
+        if (!slice_eq(json_key(&j), slice_text(table))) {
+            json_skip(&j);
+            continue;
+        }
+        for (bool has_rows = json_object(&j); has_rows && json_next(&j);)
+            read(s, json_key(&j), &j);
+    }
+    err_t e = json_end(&j, table);
+    arena_done(&arena);
+    return e;
+}
+
+/* A topic that was itself being restored does not count. */
+static void read_topic(struct restore_source *s, struct slice key, struct json *j)
+{
+    struct topic_config config;
+    if (!slice_eq(key, s->topic)) {
+        json_skip(j);
+        return;
+    }
+    bean_read(j, &topic_config_bean, &config);
+    if (!json_ok(j) || topic_attribute(&config, SLICE(ATTRIBUTE_RESTORING)).p) return;
+    s->config = arena_take(&s->arena, sizeof config);
+    bean_copy(&topic_config_bean, &config, &s->arena, s->config);
+}
+
+static void read_mapping(struct restore_source *s, struct slice key, struct json *j)
+{
+    s->is_static |= slice_eq(key, s->topic);
+    json_skip(j);
+}
+
+/* Both forms of the name are "%RETRY%", the group, one character, and the topic. */
+static bool is_retry_topic(struct slice name, struct slice group, struct slice topic)
+{
+    if (!topic_name_is_retry(name) || !group.n) return false;
+    struct slice rest = topic_name_group(name);
+    return rest.n == group.n + 1 + topic.n && slice_starts(rest, group) &&
+           slice_eq(slice_skip(rest, group.n + 1), topic);
+}
+
+static void read_offsets(struct restore_source *s, struct slice key, struct json *j)
+{
+    struct slice topic = SLICE(""), group = key;
+    slice_split(&group, '@', &topic);
+    bool is_wanted = slice_eq(topic, s->topic) || is_retry_topic(topic, group, s->topic);
+    for (bool is_object = json_object(j); is_object && json_next(j);) {
+        int32_t id;
+        bool is_valid = slice_to_i32(json_key(j), &id) && group.n;
+        int64_t offset = json_i64(j);
+        struct lease_queue *q =
+            is_wanted && is_valid ? leases_queue(&s->committed, topic, group, id, true) : NULL;
+        if (q) q->next = offset;
+        if (slice_eq(group, MOVE_GROUP)) s->moved_timers = offset;
+    }
+}
+
+static void read_level(struct restore_source *s, struct slice key, struct json *j)
+{
+    int64_t offset = json_i64(j), level;
+    if (slice_to_i64(key, &level) && level >= 1 && level <= DELAY_LEVELS_MAX)
+        s->level_offsets[level - 1] = offset;
+}
+
+static err_t read_deletion(struct restore_source *s, struct slice text)
+{
+    struct break_table table;
+    break_table_init(&table);
+    err_t e = text.n ? break_table_decode(&table, text) : NULL;
+    const struct topic_break *oldest = map_get(&table.topics, s->topic);
+    if (oldest && oldest->kind == BREAK_DELETION) {
+        s->deleted_ms = oldest->at_ms;
+        s->deleted_offset = oldest->log_offset;
+    }
+    break_table_done(&table);
+    return e;
+}
+
+static void add_queue(void *ctx, int32_t queue_id, int64_t end)
+{
+    struct restore_source *s = ctx;
+    if (queue_id >= TOPIC_QUEUES_MAX) return;
+    if (queue_id >= s->queue_count)
+        s->queues = must_realloc(s->queues, ((size_t)queue_id + 1) * sizeof *s->queues);
+    while (s->queue_count <= queue_id)
+        s->queues[s->queue_count++] = (struct restored_queue){0};
+    s->queues[queue_id].source_end = end;
+}
+
+err_t restore_source_load(struct restore_source *s, const struct backup_files *files)
+{
+    struct slice leases = table_text(files, TABLE_POP);
+    restore_source_done(s);
+    *s = (struct restore_source){s->topic, s->revive_topic, ARENA_EMPTY, .waiting_from = INT64_MAX};
+    err_t e = read_deletion(s, table_text(files, TABLE_BREAKS));
+    if (!e) e = read_rows(s, table_text(files, TABLE_TOPICS), "topicConfigTable", read_topic);
+    if (e || !s->config) return e;
+    if (table_text(files, TABLE_TIMER).n)
+        timer_check_decode(table_text(files, TABLE_TIMER), &s->timers);
+    e = read_rows(s, table_text(files, TABLE_MAPPINGS), "topicQueueMappingInfoMap", read_mapping);
+    if (!e && s->is_static)
+        e = err_new(ERR_REFUSED, "a static topic can only be restored with the whole store");
+    if (!e) e = read_rows(s, table_text(files, TABLE_OFFSETS), "offsetTable", read_offsets);
+    if (!e) e = read_rows(s, table_text(files, TABLE_DELAY_OFFSETS), "offsetTable", read_level);
+    if (!e && leases.n) e = pop_replay_snapshot(leases, &s->leases, &s->leases_offset);
+    if (e) return e;
+    return described_topic_read(backup_files_get(files, BACKUP_DESCRIPTION), s->topic, add_queue, s,
+                                &s->described);
+}
+
+void restore_source_done(struct restore_source *s)
+{
+    for (int32_t i = 0; i < s->queue_count; i++)
+        buf_done(&s->queues[i].runs);
+    free(s->queues);
+    leases_done(&s->leases);
+    leases_done(&s->committed);
+    map_done_with(&s->delayed, free);
+    map_done_with(&s->recalls, free);
+    arena_done(&s->arena);
+}
+
+/* --- the records --- */
+
+/* It is the same for a delayed message, its rolled copies, and its delivery. */
+struct delay_key {
+    uint64_t id_hash;
+    int64_t slot_ms; /* A recall has only the members up to here. */
+    int64_t born_ms, body_crc, queue_id;
+};
+
+enum { RECALL_KEY_BYTES = offsetof(struct delay_key, born_ms) };
+
+static struct delay_key key_of(const struct restore_source *s, const struct message *m)
+{
+    struct slice id = SLICE("");
+    properties_find(m->properties,
+                    copy_is_recall(m) ? SLICE("TIMER_DEL_UNIQKEY") : SLICE("UNIQ_KEY"), &id);
+    if (id.n > s->topic.n && slice_starts(id, s->topic) && id.p[s->topic.n] == '+')
+        id = slice_skip(id, s->topic.n + 1);
+    return (struct delay_key){map_hash(id), copy_number(m, "TIMER_OUT_MS"), m->born_ms, m->body_crc,
+                              copy_number(m, "REAL_QID")};
+}
+
+static void raise_value(struct restore_source *s, struct map *map, struct slice key, int64_t value)
+{
+    int64_t *known = map_get(map, key);
+    s->has_too_many_waiting |= !known && s->delayed.count + s->recalls.count >= RESTORE_WAITING_MAX;
+    if (s->has_too_many_waiting) return;
+    if (!known) {
+        known = must_zero(sizeof *known);
+        map_put(map, key, known);
+    }
+    if (value > *known) *known = value;
+}
+
+static bool is_of_earlier_topic(const struct restore_source *s, const struct message *m)
+{
+    return m->log_offset < s->deleted_offset && m->store_ms <= s->deleted_ms;
+}
+
+/* The offsets also leave out what a drain has moved to other groups. */
+static bool is_delayed(const struct restore_source *s, const struct message *m)
+{
+    enum copy_place place = copy_place_of(m->topic, s->topic);
+    if (place != COPY_WHEEL && place != COPY_LEVEL) return false;
+    if (!slice_eq(copy_destination(m), s->topic)) return false;
+    if (place == COPY_WHEEL) {
+        bool is_delivered = m->queue_offset < s->timers.master_queue_offset &&
+                            copy_number(m, "TIMER_OUT_MS") < s->timers.read_ms;
+        return !is_delivered && (m->queue_offset >= s->moved_timers || copy_is_recall(m));
+    }
+    return m->queue_id >= 0 && m->queue_id < DELAY_LEVELS_MAX &&
+           m->queue_offset >= s->level_offsets[m->queue_id];
+}
+
+static void note_delayed(struct restore_source *s, const struct message *m)
+{
+    struct delay_key key = key_of(s, m);
+    if (copy_is_recall(m)) {
+        raise_value(s, &s->recalls, slice_of(&key, RECALL_KEY_BYTES), timer_order(m));
+    } else {
+        raise_value(s, &s->delayed, slice_of(&key, sizeof key), m->log_offset);
+    }
+}
+
+struct slice restore_retry_group(const struct message *m, struct slice topic)
+{
+    if (!topic_name_is_retry(m->topic)) return SLICE("");
+    struct slice rest = topic_name_group(m->topic);
+    struct slice group = slice_of(rest.p, rest.n > topic.n ? rest.n - topic.n - 1 : 0);
+    struct slice origin = properties_get(m->properties, SLICE("ORIGIN_GROUP"));
+    bool is_of_class = group.n == origin.n + TOKEN_SUFFIX_BYTES &&
+                       slice_starts(slice_skip(group, origin.n), TOKEN_SEPARATOR);
+    bool is_groups = slice_eq(is_of_class ? class_name_prefix(group) : group, origin);
+    return is_groups && is_retry_topic(m->topic, group, topic) ? group : SLICE("");
+}
+
+bool restore_source_scan(struct restore_source *s, const struct message *m)
+{
+    if (m->log_offset >= s->leases_offset &&
+        pop_replay_record(&s->leases, s->revive_topic, SLICE(""), m))
+        return false;
+    if (is_of_earlier_topic(s, m)) return false;
+    if (!slice_eq(m->topic, s->topic)) {
+        if (is_delayed(s, m)) note_delayed(s, m);
+        if (m->log_offset < s->waiting_from && restore_retry_group(m, s->topic).n)
+            s->waiting_from = m->log_offset;
+        return false;
+    }
+    if (s->delayed.count) {
+        struct delay_key key = key_of(s, m);
+        free(map_remove(&s->delayed, slice_of(&key, sizeof key)));
+    }
+    return m->log_offset >= s->described.deleted_offset && m->queue_id >= 0 &&
+           m->queue_id < s->queue_count && m->queue_offset < s->queues[m->queue_id].source_end &&
+           !(m->sys_flag & SYS_FLAG_TRANSACTION_PREPARED) && record_body_intact(m);
+}
+
+static void move_to_first_lease(struct lease_queue *q)
+{
+    LIST_EACH(&q->points, node) {
+        const struct check_point *point = LIST_OWNER(node, struct check_point, in_queue);
+        for (size_t i = 0; i < point->count; i++) {
+            if (leases_is_out(point, i) && leases_offset(point, i) < q->next)
+                q->next = leases_offset(point, i);
+        }
+    }
+}
+
+void restore_source_settle(struct restore_source *s)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&s->committed.queues, &at));) {
+        const struct lease_queue *saved = entry->value;
+        struct lease_queue *q =
+            leases_queue(&s->leases, saved->topic, saved->group, saved->queue_id, true);
+        if (q->next < 0 || (!q->moved && saved->next > q->next)) q->next = saved->next;
+    }
+    for (size_t at = 0; (entry = map_next(&s->leases.queues, &at));)
+        move_to_first_lease(entry->value);
+    for (size_t at = 0; (entry = map_next(&s->delayed, &at));) {
+        const int64_t *log_offset = entry->value;
+        if (*log_offset < s->waiting_from) s->waiting_from = *log_offset;
+    }
+}
+
+bool restore_source_is_waiting(struct restore_source *s, const struct message *m)
+{
+    struct slice group = restore_retry_group(m, s->topic);
+    if (is_of_earlier_topic(s, m)) return false;
+    if (group.n) {
+        const struct lease_queue *q = leases_queue(&s->leases, m->topic, group, m->queue_id, false);
+        return !q || m->queue_offset >= q->next;
+    }
+    if (!is_delayed(s, m) || copy_is_recall(m)) return false;
+    struct delay_key key = key_of(s, m);
+    const int64_t *newest = map_get(&s->delayed, slice_of(&key, sizeof key));
+    const int64_t *recall = map_get(&s->recalls, slice_of(&key, RECALL_KEY_BYTES));
+    return newest && *newest == m->log_offset && !(recall && *recall > timer_order(m));
+}

@@ -1,0 +1,54 @@
+/* source.h: what a backup point says about one topic. No I/O. Thread: any, one at a time. */
+#ifndef SKYLARK_BROKER_TOPIC_RESTORE_SOURCE_H
+#define SKYLARK_BROKER_TOPIC_RESTORE_SOURCE_H
+
+#include "backup/topic_reader.h"
+#include "broker/pop/leases.h"
+#include "codec/body/body_topic_restore.h"
+#include "codec/stored/timer.h"
+#include "store/topic_extract.h"
+
+enum { RESTORE_WAITING_MAX = 1000000 };
+
+struct restored_queue {
+    int64_t source_end, source_next;
+    int64_t target_next;
+    int64_t found_end; /* Of the target queue, when this run began. */
+    struct buf runs;   /* Translates offsets: see copy.c. */
+};
+
+/* The owner sets the two names, and zeroes the rest. */
+struct restore_source {
+    struct slice topic, revive_topic;
+
+    struct arena arena;
+    struct topic_config *config; /* NULL: the point does not have the topic. */
+    bool is_static;
+    struct described_topic described;
+    struct restored_queue *queues;
+    int32_t queue_count;
+    int64_t deleted_ms, deleted_offset; /* Of the last deletion of this name; else 0. */
+    struct leases leases; /* Its `next` are the consumer offsets after restore_source_settle(). */
+    struct leases committed;
+    int64_t leases_offset;
+    int64_t level_offsets[DELAY_LEVELS_MAX], moved_timers;
+    struct timer_check timers;
+    struct map delayed, recalls; /* int64_t: the newest record's log offset; timer_order(). */
+    bool has_too_many_waiting;
+    int64_t waiting_from; /* No waiting message precedes this log offset; INT64_MAX: none. */
+};
+
+/* Replaces all by a point's state. Errors: BODY, CORRUPT, REFUSED. */
+err_t restore_source_load(struct restore_source *s, const struct backup_files *files) MUST_CHECK;
+/* Takes note of the point's next record. Returns whether it is a message in the topic's queues. */
+bool restore_source_scan(struct restore_source *s, const struct message *m);
+/* After the last record, moves each group back to its first unacknowledged message. */
+void restore_source_settle(struct restore_source *s);
+/* After that, returns whether the record is a delayed message or pop retry that was still owed. */
+bool restore_source_is_waiting(struct restore_source *s, const struct message *m);
+void restore_source_done(struct restore_source *s);
+
+/* Returns the group of a record in a pop retry topic of `topic`, or else an empty text. */
+struct slice restore_retry_group(const struct message *m, struct slice topic);
+
+#endif
