@@ -108,14 +108,16 @@ void machine_start(struct machine *m)
     static const struct backup_host host = {find_refusal,  agree, collect,
                                             save_identity, agree, reserved_ms};
     if (!m->f->store) store_fixture_open(m->f);
-    struct backup_writer_options options = {source_of(m),
-                                            m->f->store,
-                                            &m->identity,
-                                            m->epoch,
-                                            m->f->options.store_host,
-                                            random_u64(&seeds),
-                                            &host,
-                                            m};
+    struct backup_writer_options options = {
+        .source = source_of(m),
+        .store = m->f->store,
+        .identity = &m->identity,
+        .epoch = m->epoch,
+        .address = m->f->options.store_host,
+        .seed = random_u64(&seeds),
+        .host = &host,
+        .ctx = m,
+    };
     EXPECT_OK(backup_writer_new(&options, &m->writer));
 }
 

@@ -183,7 +183,7 @@ static err_t write_log(struct restore *r, int64_t number, struct slice bytes)
     return e;
 }
 
-/* Returns NULL if the restore goes on without the object. */
+/* Returns NULL if the restore continues without the object. */
 static err_t skip_object(struct restore *r, struct bucket_reply *reply)
 {
     enum err_code code = err_code(reply->error);

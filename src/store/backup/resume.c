@@ -1,6 +1,7 @@
 #include "store/backup/resume.h"
 
 #include "codec/stored/record.h"
+#include "store/copies.h"
 
 #include <stdio.h>
 
@@ -60,7 +61,7 @@ static void clear_root_entry(void *c, const char *name)
         "config",         "consumequeue",      "copy",          "epochFileCheckpoint",
         "index",          "moved-messages",    "queue-ends",    "queue-journal",
         RESTORED_MARK,    "sync-failed",       "tier-identity", "tier-manifest",
-        "topics-deleted",
+        "topics-deleted", CLUSTER_FILE,
     };
     struct slice stem = slice_text(name);
     if (stem.n > 4 && strcmp(name + stem.n - 4, ".bak") == 0) stem.n -= 4;
