@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "store/hold.h"
+#include "store/local_waiting.h"
 #include "store/state.h"
 #include "store/tier/core.h"
 
@@ -110,6 +111,11 @@ void store_hold_waiting(struct store *s, const char *kind, const struct waiting_
     if (s->tier)
         waiting_add(&s->cleaning.holds.waiting, key, queue->queue_offset, queue->log_offset);
     if (!kind) return;
+    if (store_keeps_waiting_local(s)) {
+        store_hold_log(s, kind, queue->log_offset);
+        store_hold_message(s, kind, queue->topic, queue->queue_id, queue->queue_offset);
+        return;
+    }
     struct held_message message = {
         .kind = kind, .queue_offset = queue->queue_offset, .is_waiting = true};
     add_message(s, queue->topic, queue->queue_id, message);

@@ -159,6 +159,25 @@ TEST(tier_waiting, a_new_leader_that_never_had_their_files_delivers_them)
     tiered_end();
 }
 
+TEST(tier_waiting, they_keep_their_files_while_the_release_of_a_member_is_unknown)
+{
+    tiered_begin();
+    struct managed *m = retiring_cluster(1, 3, settings);
+    struct managed_replica *unknown = managed_leader(m, A);
+    managed_kill_replica(unknown);
+    sim_run_for(m->sim, 30000);
+    struct flow *f = managed_flow(m, A);
+    send_timer(f, now_ms(f) + 10 * (int64_t)WAIT_MS, "UNIQ_KEY", "timer");
+    tiered_fill(f);
+    sim_run_for(m->sim, WAIT_MS);
+    for (struct managed_replica *r = m->replicas[A]; r < m->replicas[A] + m->size; r++)
+        EXPECT(r == unknown || tiered_has_first_file(&r->flow));
+    managed_start(m, A);
+    tiered_push_out(managed_flow(m, A));
+    managed_free(m);
+    tiered_end();
+}
+
 TEST(tier_waiting, an_outage_delays_them_but_not_local_timers)
 {
     for (int restarts = 0; restarts < 2; restarts++) {
