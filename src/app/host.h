@@ -35,7 +35,7 @@ struct host {
     struct timer clock_check;
     bool stopping, hurried;
     bool is_outdated; /* Nothing was started, because the configuration must be read again. */
-    bool failed; /* The start has failed; some threads may run. */
+    bool failed;      /* The start has failed; some threads may run. */
     int64_t began_us;
 };
 

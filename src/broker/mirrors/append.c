@@ -515,8 +515,8 @@ void append_records(struct stream *stream, struct slice records)
     struct position *position = stream->position;
     const struct topic *topic = topics_find(b->topics, slice_text(stream->topic->name));
     /* A deleted topic is created again by the next survey. */
-    if (!topic || topic->closed || !source->store_id[0] || position->queue->id >= topic->config.read_queues ||
-        mirror->scan_from >= 0) {
+    if (!topic || topic->closed || !source->store_id[0] ||
+        position->queue->id >= topic->config.read_queues || mirror->scan_from >= 0) {
         stream_continue(stream, stream->cursor, NULL);
         return;
     }
