@@ -5,6 +5,7 @@
 
 #include "broker/options.h"
 
+struct replica_link;
 struct scrape;
 
 /* Returns the size of the state that the broker replicates; 0 for NULL. */
@@ -20,6 +21,10 @@ bool broker_trusts_slave_host(const struct broker *b, const struct addr *host);
 
 /* Returns whether a slave's request has lately come from this host, or has named it. */
 bool broker_has_heard_slave_at(const struct broker *b, const struct addr *host);
+
+/* Returns whether the slave on this link, as a master, might not deliver the waiting messages that
+ * only the tier has. Such a slave is not in sync. */
+bool broker_slave_may_drop_waiting(const struct broker *b, const struct replica_link *link);
 
 /* Applies the settings that the replica has from its group to its configuration. Blocks. */
 void broker_apply_group_settings(const struct broker_options *o);

@@ -98,6 +98,7 @@ bool peer_become_link(struct peer *peer)
         return false;
     }
     peer->is_link = true;
+    peer->link.began_ms = tasks_mono_ms(sender->tasks);
     return true;
 }
 

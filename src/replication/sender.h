@@ -29,6 +29,7 @@ struct replica_link {
     struct addr remote;
     const char *certificate_name; /* Of its verified TLS certificate, or NULL. */
     int64_t offset;   /* The follower has the log up to here; -1 before the first valid report. */
+    int64_t began_ms; /* Monotonic time at which the connection became a link. */
     int64_t heard_ms; /* Monotonic time of the last frame from the follower. */
     /* The latest monotonic time at which the log ended at or below `offset`; 0 if none is known. */
     int64_t caught_up_ms;

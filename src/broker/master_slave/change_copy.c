@@ -146,7 +146,8 @@ static void poll_master(void *ctx)
     struct buf body = BUF_EMPTY;
     copy->rounds = progress_copy_rounds(copy->progress);
     struct change_request request = {.after = copy->applied,
-                                     .wanted_tier_end = store_log_wanted_end(copy->broker->store)};
+                                     .wanted_tier_end = store_log_wanted_end(copy->broker->store),
+                                     .slave_id = copy->broker->cfg->broker.id};
     change_request_encode(&request, &body);
     master_client_post(copy->master, REQUEST_GET_SLAVE_CHANGES, buf_slice(&body), on_changes, copy);
     buf_done(&body);

@@ -25,7 +25,7 @@ void change_request_encode(const struct change_request *request, struct buf *out
     put_position(&request->after, out);
     buf_put_counted(out, request->stream_address);
     buf_put_be64(out, (uint64_t)request->wanted_tier_end);
-    buf_put_u8(out, request->is_from_0_3_0);
+    buf_put_be64(out, (uint64_t)request->slave_id);
 }
 
 err_t change_request_decode(struct slice body, struct change_request *out)
@@ -34,7 +34,7 @@ err_t change_request_decode(struct slice body, struct change_request *out)
     struct change_request request = {.after = read_position(&c)};
     request.stream_address = cursor_counted(&c);
     if (c.rest.n) request.wanted_tier_end = cursor_i64(&c);
-    request.is_from_0_3_0 = !c.rest.n || cursor_u8(&c);
+    if (c.rest.n) request.slave_id = cursor_i64(&c);
     if (c.failed) return err_new(ERR_BODY, "the body of GET_SLAVE_CHANGES is too short");
     *out = request;
     return NULL;

@@ -23,7 +23,7 @@ struct change_request {
     struct change_position after;
     struct slice stream_address; /* the slave's brokerIP2 and haListenPort, or empty */
     int64_t wanted_tier_end;     /* Optional. The slave wants to delete its log below it. */
-    bool is_from_0_3_0;          /* One byte; true if it is absent. */
+    int64_t slave_id;            /* Optional. Its brokerId; 0 from release 0.3.0. */
 };
 
 struct change_reply {

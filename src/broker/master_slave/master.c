@@ -86,7 +86,8 @@ static void list_slaves(const struct master *master, struct slaves *out)
 static bool is_in_sync(const struct master *master, const struct replica_link *link)
 {
     const struct broker *b = master->broker;
-    return store_log_max(b->store) - link->offset < b->cfg->store.ha_max_gap_bytes;
+    return store_log_max(b->store) - link->offset < b->cfg->store.ha_max_gap_bytes &&
+           !broker_slave_may_drop_waiting(b, link);
 }
 
 static int32_t count_copies_in_sync(const struct master *master)
@@ -131,6 +132,16 @@ err_t master_check_send(const struct master *master)
     return err_new(ERR_REFUSED, "in-sync replicas not enough");
 }
 
+static void remove_old_slaves(const struct master *master, struct slaves *slaves)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < slaves->count; i++) {
+        if (!broker_slave_may_drop_waiting(master->broker, slaves->links[i]))
+            slaves->links[kept++] = slaves->links[i];
+    }
+    slaves->count = kept;
+}
+
 /* Confirms the highest offset that enough slaves have reported (invariant MS3). */
 static void confirm(void *ctx)
 {
@@ -140,6 +151,7 @@ static void confirm(void *ctx)
     if (master->broker->cfg->store.role != SYNC_MASTER) return;
     size_t slaves_needed = (size_t)master_copies_needed(master) - 1;
     list_slaves(master, &slaves);
+    remove_old_slaves(master, &slaves);
     if (slaves.count < slaves_needed && slaves.has_surplus) slave_hosts_refresh(master->hosts);
     if (slaves.count < slaves_needed) return;
     int64_t offset = slaves_needed ? slaves.links[slaves_needed - 1]->offset : store_log_max(store);

@@ -60,9 +60,12 @@ void pair_note_slave_request(struct broker *b, const struct call *call)
     struct master_slave *pair = feature_master_slave(b);
     struct origin origin = rpc_conn_origin(call->conn);
     note_slave_host(b, call, &origin.source);
-    if (call->language == LANGUAGE_JAVA &&
-        (broker_has_heard_slave_at(b, &origin.source) ||
-         slave_hosts_is_allowed(b->cfg->store.ha_allowed_hosts, &origin.source)))
+    /* Only slaves ask for the timer checkpoint, and release 0.2.0 has no GET_SLAVE_CHANGES. */
+    bool is_old = call->language == LANGUAGE_JAVA ||
+                  (call->code == REQUEST_GET_TIMER_CHECK_POINT &&
+                   !old_slaves_has_current_at(&pair->old_slaves, &origin.source));
+    if (is_old && (broker_has_heard_slave_at(b, &origin.source) ||
+                   slave_hosts_is_allowed(b->cfg->store.ha_allowed_hosts, &origin.source)))
         old_slaves_note(&pair->old_slaves, b, &origin.source);
     if (pair->master) master_note_slave_request(pair->master, call);
 }
@@ -72,7 +75,8 @@ void handle_slave_changes(struct broker *b, struct call *call)
     struct change_feed *feed = feature_master_slave(b)->feed;
     struct change_request request = {0};
     struct buf body = BUF_EMPTY;
-    struct addr host;
+    struct addr source = rpc_conn_origin(call->conn).source, stream;
+    bool has_stream = false;
     err_t e = feed ? change_request_decode(call->body, &request)
                    : err_new(ERR_NOT_AVAILABLE, "this broker is not a master with slaves");
     if (e) {
@@ -80,12 +84,16 @@ void handle_slave_changes(struct broker *b, struct call *call)
         return;
     }
     if (request.stream_address.n) {
-        e = addr_parse(request.stream_address, &host);
-        if (!e) note_slave_host(b, call, &host);
+        e = addr_parse(request.stream_address, &stream);
+        has_stream = !e;
+        if (has_stream) note_slave_host(b, call, &stream);
         err_drop(e, "a slave with a host name is known by the source of its requests");
     }
-    if (request.is_from_0_3_0)
-        old_slaves_note(&feature_master_slave(b)->old_slaves, b, rpc_conn_remote(call->conn));
+    struct old_slaves *old = &feature_master_slave(b)->old_slaves;
+    if (request.slave_id)
+        old_slaves_note_current(old, b, request.slave_id, &source, has_stream ? &stream : NULL);
+    else
+        old_slaves_note(old, b, &source);
     store_upload_up_to(b->store, request.wanted_tier_end);
     change_feed_read(feed, &request.after, &body);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&body));
@@ -127,6 +135,11 @@ bool pair_may_repeat_change(struct broker *b, const struct call *call)
 bool broker_has_heard_slave_at(const struct broker *b, const struct addr *host)
 {
     return recent_hosts_has(&feature_master_slave(b)->heard_hosts, host, tasks_mono_ms(b->tasks));
+}
+
+bool broker_slave_may_drop_waiting(const struct broker *b, const struct replica_link *link)
+{
+    return old_slaves_may_drop_waiting(&feature_master_slave(b)->old_slaves, b, link);
 }
 
 bool broker_trusts_slave_host(const struct broker *b, const struct addr *host)

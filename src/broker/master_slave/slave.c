@@ -326,8 +326,9 @@ static void announce_stream_address(struct slave *slave)
     char address[BROKER_ADDRESS_MAX], ha_address[BROKER_ADDRESS_MAX];
     struct buf body = BUF_EMPTY;
     broker_addresses(slave->broker, address, ha_address);
-    change_request_encode(&(struct change_request){.stream_address = slice_text(ha_address)},
-                          &body);
+    struct change_request request = {.stream_address = slice_text(ha_address),
+                                     .slave_id = slave->broker->cfg->broker.id};
+    change_request_encode(&request, &body);
     master_client_post(slave->master, REQUEST_GET_SLAVE_CHANGES, buf_slice(&body), ask_for_log,
                        slave);
     buf_done(&body);

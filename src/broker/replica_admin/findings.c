@@ -172,6 +172,7 @@ static void check_replica(struct diagnosis *d, const struct replica_status *repl
             text(d, "start it and read its log; if its machine is gone for good, run '%.*s'",
                  SLICE_ARG(removal)));
     } else if (!replica->in_sync && !replica->is_slow) {
+        if (d->status->tier.has_old_replica && replica->lag_bytes <= 0) return;
         struct slice lag = replica->lag_bytes > 0
                                ? text(d, ", %" PRId64 " bytes behind", replica->lag_bytes)
                                : SLICE("");
@@ -300,10 +301,10 @@ static void check_old_slave(struct diagnosis *d)
 {
     if (!d->status->tier.has_old_replica || d->status->mode == REPLICATION_FAILOVER) return;
     add(d, ERROR, "tier_slave_too_old",
-        SLICE("a slave runs 0.3.0 or Java, and as a master can lose the waiting messages that only "
-              "the tier has"),
-        SLICE("upgrade or stop the slave that master.slave_too_old names in this broker's log; "
-              "this finding ends 10 minutes later"));
+        SLICE("a slave runs Java, or 0.3.0 or earlier; it does not count as in sync, because as a "
+              "master it would lose the waiting messages that only the tier has"),
+        SLICE("upgrade or stop the slave that master.slave_too_old names in this broker's log, and "
+              "do not promote it before; this finding ends 10 minutes later"));
 }
 
 static void check_takeover(struct diagnosis *d)

@@ -6,6 +6,7 @@
 #include "codec/remoting/requests.h"
 #include "cluster_client/signing.h"
 #include "store/replica.h"
+#include "store/tiered_waiting.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,6 +61,13 @@ static const struct replica_link *find_link(const struct sender *sender, int64_t
     return link;
 }
 
+/* Until the broker runs, no slave can have said which release it is. */
+static bool may_drop_waiting(const struct controlled *node, const struct replica_link *link)
+{
+    return node->broker ? broker_slave_may_drop_waiting(node->broker, link)
+                        : store_lacks_waiting_files(node->store);
+}
+
 static void confirm(void *ctx)
 {
     struct controlled *node = ctx;
@@ -68,8 +76,9 @@ static void confirm(void *ctx)
     int64_t durable = store_log_durable(node->store);
     for (size_t i = 0; i < master->set.count; i++) {
         struct sync_slave *slave = &master->set.slaves[i];
-        sync_set_note_link(&master->set, slave, find_link(master->sender, slave->id), durable,
-                           controlled_now(node));
+        const struct replica_link *link = find_link(master->sender, slave->id);
+        slave->may_drop_waiting = link && !slave->recorded && may_drop_waiting(node, link);
+        sync_set_note_link(&master->set, slave, link, durable, controlled_now(node));
     }
     if (!sync_set_confirm(&master->set, durable)) return;
     sender_set_confirmed(master->sender, master->set.confirmed);
@@ -168,7 +177,8 @@ bool elected_master_is_unsettled(const struct controlled *node)
     const struct sync_set *set = &node->master.set;
     for (size_t i = 0; i < set->count; i++) {
         const struct sync_slave *slave = &set->slaves[i];
-        bool is_wanted = !slave->is_learner && (slave->alive || slave->connected);
+        bool is_wanted =
+            !slave->is_learner && !slave->may_drop_waiting && (slave->alive || slave->connected);
         if (slave->recorded ? !slave->connected : is_wanted || slave->uncertain) return true;
     }
     return false;

@@ -53,7 +53,7 @@ void sync_set_note_link(struct sync_set *set, struct sync_slave *slave,
         slave->kept_up_ms = link->caught_up_ms;
     if (slave->offset >= durable) slave->kept_up_ms = now_ms;
     slave->joining = !slave->recorded && slave->alive && !slave->is_learner &&
-                     slave->offset >= set->epoch_start &&
+                     !slave->may_drop_waiting && slave->offset >= set->epoch_start &&
                      now_ms - slave->kept_up_ms <= SYNC_JOIN_LAG_MS;
 }
 

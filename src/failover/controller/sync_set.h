@@ -23,9 +23,10 @@ struct sync_slave {
     bool alive;
     bool connected;
     bool is_learner;
-    int64_t offset;     /* -1 unless it is connected and has reported */
-    int64_t kept_up_ms; /* It has all that the log had at this time. */
-    int64_t changed_ms; /* When `connected` last changed. */
+    bool may_drop_waiting; /* Set by the caller. As a master it would lose messages of the tier. */
+    int64_t offset;        /* -1 unless it is connected and has reported */
+    int64_t kept_up_ms;    /* It has all that the log had at this time. */
+    int64_t changed_ms;    /* When `connected` last changed. */
 };
 
 struct sync_set {

@@ -110,6 +110,17 @@ TEST(sync_set, a_learner_is_neither_waited_for_nor_proposed)
     EXPECT(sync_set_confirm(&set, 200) && set.confirmed == 200);
 }
 
+TEST(sync_set, a_slave_that_would_drop_waiting_messages_is_not_proposed)
+{
+    begin(1, false);
+    set.slaves[0].may_drop_waiting = true;
+    report(START);
+    EXPECT_EQ(propose(), 0);
+    set.slaves[0].may_drop_waiting = false;
+    report(START);
+    EXPECT_EQ(propose(), 2);
+}
+
 TEST(sync_set, a_slave_that_stays_behind_is_dropped)
 {
     begin(1, true);
