@@ -13,10 +13,10 @@ check_secrets_exist() {
     fail "the Secret of tls.secret is missing, or lacks ca.crt, tls.crt or tls.key"
 }
 
-# A rollback, whose revision has a lower number, returns to a count that has run before.
+# This holds for a rollback too, whose target may be a revision that this check has refused.
 check_groups_are_stated() {
-  local set applied=${revision%-*}
-  [[ $HAS_STATED_GROUPS != true ]] && ((${REVISION%-*} >= ${applied:-0})) || return 0
+  local set
+  [[ $HAS_STATED_GROUPS != true ]] || return 0
   for set in $groups; do
     contains "$WANTED_GROUPS" "$set" ||
       fail "broker.groups has no value, but ${group_name[$set]} exists: set it to the number of groups to keep"
