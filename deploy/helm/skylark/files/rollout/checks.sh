@@ -13,13 +13,18 @@ check_secrets_exist() {
     fail "the Secret of tls.secret is missing, or lacks ca.crt, tls.crt or tls.key"
 }
 
-# This holds for a rollback too, whose target may be a revision that this check has refused.
+# A rollback, whose revision has a lower number, and an applied revision keep the groups instead.
+# Helm refuses all upgrades after a rollback whose hook has failed.
 check_groups_are_stated() {
-  local set
+  local set problem applied=${revision%-*}
   [[ $HAS_STATED_GROUPS != true ]] || return 0
   for set in $groups; do
-    contains "$WANTED_GROUPS" "$set" ||
-      fail "broker.groups has no value, but ${group_name[$set]} exists: set it to the number of groups to keep"
+    ! contains "$WANTED_GROUPS" "$set" || continue
+    problem="broker.groups has no value, but ${group_name[$set]} exists"
+    [[ $revision == "$REVISION" ]] || ((${REVISION%-*} < ${applied:-0})) ||
+      fail "$problem: set it to the number of groups to keep"
+    say "$problem, so it keeps running"
+    WANTED_GROUPS+=" $set"
   done
 }
 
