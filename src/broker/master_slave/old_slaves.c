@@ -19,6 +19,7 @@ void old_slaves_init(struct old_slaves *old, const struct broker *b)
 void old_slaves_note(struct old_slaves *old, const struct broker *b, const struct addr *host)
 {
     old->host = *host;
+    old->is_replaced = false;
     old->heard_ms = tasks_mono_ms(b->tasks);
     old->present_until_ms = old->heard_ms + ABSENCE_MAX_MS;
 }
@@ -44,6 +45,7 @@ void old_slaves_note_current(struct old_slaves *old, const struct broker *b, int
 {
     struct current_slave *slave = find_or_add(old, id, source);
     if (stream) slave->stream = *stream;
+    old->is_replaced |= stream && slave_hosts_same(&old->host, source);
     slave->heard_ms = tasks_mono_ms(b->tasks);
 }
 
@@ -90,6 +92,7 @@ void old_slaves_hold(struct old_slaves *old, const struct broker *b)
     old->has_seen_tier |= sees_tier;
     bool may_appear = now_ms < old->unknown_until_ms;
     store_keep_waiting_local(b->store, is_present || may_appear);
+    is_present &= !old->is_replaced; /* The files stay, because the host may run two slaves. */
     store_note_old_slave(b->store, is_present);
     if (is_present && have_left && !old->has_reported) {
         log_error("master.slave_too_old host=%s text=\"this slave runs Java, or 0.3.0 or "

@@ -23,6 +23,7 @@ struct old_slaves {
     struct addr host; /* of the one that was heard last */
     int64_t heard_ms, present_until_ms;
     int64_t unknown_until_ms; /* Until then, a slave may not have found this master. */
+    bool is_replaced;         /* A current slave has connected from `host` since. */
     bool has_seen_tier, has_reported;
     struct current_slave current[SENDER_LINKS_MAX];
     size_t current_count;

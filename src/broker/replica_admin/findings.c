@@ -84,6 +84,9 @@ static void check_leader_count(struct diagnosis *d)
     const char *remedy = is_classic ? "start the slaves, and check that they reach haListenPort"
                                     : "start the missing replicas, or let them catch up; 'skylark "
                                       "admin replica status' lists them";
+    if (status->tier.has_old_replica)
+        remedy = "upgrade the slave that runs Java, or 0.3.0 or earlier; its copy does not count "
+                 "while only the tier has some waiting messages";
     add(d, ERROR_FOR_SENDS, "too_few_in_sync", finding, slice_text(remedy));
 }
 
@@ -304,7 +307,7 @@ static void check_old_slave(struct diagnosis *d)
         SLICE("a slave runs Java, or 0.3.0 or earlier; it does not count as in sync, because as a "
               "master it would lose the waiting messages that only the tier has"),
         SLICE("upgrade or stop the slave that master.slave_too_old names in this broker's log, and "
-              "do not promote it before; this finding ends 10 minutes later"));
+              "do not promote it before; after a stop, this finding stays for 10 minutes"));
 }
 
 static void check_takeover(struct diagnosis *d)
