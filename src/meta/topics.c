@@ -449,6 +449,15 @@ static err_t check_retention(const struct topic_config *config)
                    rule.max_bytes ? ATTRIBUTE_RESERVE_BYTES : ATTRIBUTE_UNTIL_CONSUMED);
 }
 
+/* Consumers would read a part of the topic, before their offsets are back. */
+static err_t check_restore(const struct topic_config *config)
+{
+    int32_t step = restore_marker_step(attribute(config, SLICE(ATTRIBUTE_RESTORING)));
+    if (step != RESTORE_MESSAGES || !config->perm) return NULL;
+    return err_new(ERR_REFUSED, "topic %.*s stays closed until its restore is finished; repeat 'skylark admin topic restore', or delete the topic",
+                   SLICE_ARG(config->name));
+}
+
 err_t topics_validate(const struct topics *t, const struct topic_config *now, struct arena *arena,
                       struct topic_config *config)
 {
@@ -459,6 +468,7 @@ err_t topics_validate(const struct topics *t, const struct topic_config *now, st
     if (!e) e = edit_attributes(now, config, arena);
     if (!e && dedup_window_of(config) && takes_copies(config->name))
         e = err_new(ERR_REFUSED, "a retry or dead-letter topic cannot have " ATTRIBUTE_DEDUP_WINDOW);
+    if (!e) e = check_restore(config);
     return e ? e : check_retention(config);
 }
 

@@ -239,10 +239,19 @@ static void check_permissions(struct job *job, const struct route_comparison *al
     for (const struct topic_part *part = all->parts; part < all->end;) {
         struct slice name = part->topic->name;
         int32_t perm = 0;
-        for (size_t left = count_parts(all, part); left; left--)
-            perm |= part++->topic->perm;
-        if (topic_is_of_group(name) || (perm & PERM_READ && perm & PERM_WRITE)) continue;
-        if (++closed > DIFFERENCES_MAX) continue;
+        bool is_restoring = false;
+        for (size_t left = count_parts(all, part); left; left--, part++) {
+            perm |= part->topic->perm;
+            is_restoring |= part->topic->restoring.n > 0;
+        }
+        bool is_open = perm & PERM_READ && perm & PERM_WRITE && !is_restoring;
+        if (topic_is_of_group(name) || is_open || ++closed > DIFFERENCES_MAX) continue;
+        if (is_restoring) {
+            doctor_put(job, VERDICT_LOOK, "topic permission", name,
+                       SLICE("not writable until its restore is finished"),
+                       "if the restore has stopped, repeat its command or delete the topic");
+            continue;
+        }
         struct slice help = job_text(
             job, "unless that is intended, run 'skylark admin topic update %.*s --perm RW'",
             SLICE_ARG(name));

@@ -31,7 +31,8 @@ static void fail_at(struct job *job, const struct admin_broker *broker, struct s
     struct slice name = broker->name.n ? broker->name : broker->address;
     job_fail(job, err_new(ERR_REFUSED, "%.*s: %.*s%s", SLICE_ARG(name), SLICE_ARG(why),
                           r->marked_step ? ". The restore is unfinished: run this command again to "
-                                           "continue, or delete the topic to give up"
+                                           "continue with the same point. To choose another "
+                                           "point or to give up, delete the topic first"
                                          : ""));
 }
 

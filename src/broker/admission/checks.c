@@ -11,6 +11,7 @@
 #include "broker/resize/layout/layout.h"
 #include "broker/transaction/transaction.h"
 #include "broker/write_gate.h"
+#include "codec/body/body_topic_restore.h"
 #include "codec/lite_topic.h"
 #include "codec/lmq.h"
 #include "codec/stored/properties.h"
@@ -228,10 +229,15 @@ err_t admit_topic(struct admission *a)
 void advise_topic(const struct advice *advice)
 {
     struct slice name = advice->topic_name;
+    const struct topic *topic = topics_find(advice->broker->topics, name);
     err_t invalid = topic_name_check(name);
     if (invalid) {
         FINDING(advice, "the topic name is invalid: %s", err_text(invalid));
         REMEDY(advice, "Use another name");
+    } else if (topic && topic_attribute(&topic->config, SLICE(ATTRIBUTE_RESTORING)).n) {
+        FINDING(advice, "topic %.*s takes no sends until its restore is finished", SLICE_ARG(name));
+        REMEDY(advice, "Wait for 'skylark admin topic restore', or repeat that command if it has "
+                       "stopped");
     } else if (err_code(advice->refusal) == ERR_NO_PERMISSION) {
         FINDING(advice, "topic %.*s is a system topic: clients may not send to it",
                 SLICE_ARG(name));

@@ -105,6 +105,9 @@ void moved_free(struct broker_backup *backup);
 
 /* No point expires while a topic is being restored, or a verification runs. */
 void backup_set_restoring_topic(struct broker_backup *backup, bool is_restoring);
+/* A reader has found an object missing or corrupt. Checks the backup now, so that its status says
+ * so and the repair begins. Borrows e. */
+void backup_note_failed_read(struct broker_backup *backup, err_t e);
 void backup_put_metrics(struct broker *b, struct metric_page *page);
 
 #endif

@@ -133,6 +133,16 @@ static err_t start_verification(struct broker_backup *backup)
     return e;
 }
 
+/* An audit only lists the objects, so it would not notice a corrupt one. */
+void backup_note_failed_read(struct broker_backup *backup, err_t e)
+{
+    if (!backup->writer || !backup->identity.lineage) return;
+    if (err_code(e) == ERR_CORRUPT)
+        err_drop(start_verification(backup), "the reader reports its own error");
+    else
+        backup_writer_audit_soon(backup->writer);
+}
+
 void handle_verify_backup(struct broker *b, struct call *call)
 {
     struct broker_backup *backup = running_backup(b);

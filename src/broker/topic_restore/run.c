@@ -299,8 +299,12 @@ static void on_read(void *ctx, err_t e, struct slice records)
     struct topic_restore *r = ctx;
     r->is_reading = false;
     r->records = records;
-    if (err_code(e) == ERR_NOT_FOUND && r->request.step > RESTORE_PLAN)
-        e = err_in(e, "the point has expired or is damaged");
+    bool is_damaged = err_code(e) == ERR_NOT_FOUND || err_code(e) == ERR_CORRUPT;
+    if (is_damaged && !r->request.from_broker.n)
+        backup_note_failed_read(feature_backup(r->broker), e);
+    if (is_damaged && r->request.step > RESTORE_PLAN)
+        e = err_in(e, "the point has expired or is damaged, so each attempt stops here; 'skylark "
+                      "admin backup status' shows the times that can be restored");
     schedule(r, e);
 }
 

@@ -1,6 +1,6 @@
 #include "codec/body/body_summary.h"
 
-#include "codec/body/body_topic_config.h"
+#include "codec/body/body_topic_restore.h"
 
 #include <stdio.h>
 
@@ -127,6 +127,7 @@ struct topic_summary topic_summary_of(const struct topic_config *config)
     struct topic_summary summary = topic_blank;
     summary.name = config->name;
     summary.type = topic_attribute(config, SLICE("message.type"));
+    summary.restoring = topic_attribute(config, SLICE(ATTRIBUTE_RESTORING));
     summary.read_queues = config->read_queues;
     summary.write_queues = config->write_queues;
     summary.perm = config->perm;
@@ -148,6 +149,7 @@ static const struct bean_field topic_rows[] = {
     ROW(topic_summary, read_queues, "readQueues", i32, NULL),
     ROW(topic_summary, repeats_dropped_from, "repeatsDroppedFrom", text, NULL),
     ROW(topic_summary, repeats_stored_from, "repeatsStoredFrom", text, NULL),
+    ROW(topic_summary, restoring, "restoring", text, NULL),
     ROW(topic_summary, rule_remedy, "ruleRemedy", text, NULL),
     ROW(topic_summary, settled, "settled", count, NULL),
     ROW(topic_summary, tier_bytes, "tierBytes", count, NULL),

@@ -38,7 +38,8 @@ extern const struct bean traffic_bean;
 
 struct topic_summary {
     struct slice name;
-    struct slice type; /* the attribute message.type; p is NULL if it is not set */
+    struct slice type;      /* the attribute message.type; p is NULL if it is not set */
+    struct slice restoring; /* the marker of an unfinished restore; p is NULL without one */
     int32_t read_queues;
     int32_t write_queues;
     int32_t perm;

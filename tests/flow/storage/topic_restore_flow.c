@@ -566,6 +566,31 @@ TEST(topic_restore, holds_its_point_while_it_is_polled_and_reports_a_later_expir
     }
 }
 
+TEST(topic_restore, a_damaged_point_is_reported_by_all_tools_and_leaves_the_topic_closed)
+{
+    for (int is_corrupt = 0; is_corrupt < 2; is_corrupt++) {
+        struct team *t = start(1, false);
+        char key[256] = "";
+        send_range(t, 0, "T", 0, 3, "");
+        sim_run_for(t->world->sim, POINT_MS);
+        team_admin(t, "backup status", ADMIN_FINE, " ok ");
+        for (size_t i = 0; !strstr(key, "/log/"); i++)
+            snprintf(key, sizeof key, "%s", fake_bucket_key(bucket.bucket, "", i));
+        struct buf *object = fake_bucket_find(bucket.bucket, key);
+        object->p[object->n - 1] ^= 1;
+        if (!is_corrupt) fake_bucket_delete(bucket.bucket, key);
+        team_admin(t, "topic restore T --as U", ADMIN_FAILED, "each attempt stops here");
+        team_admin(t, "why send U", ADMIN_FINE, "until its restore is finished");
+        team_admin(t, "topic update U --perm RW --yes", ADMIN_FAILED, "stays closed");
+        sim_run_for(t->world->sim, 2 * POINT_MS);
+        team_admin(t, "doctor", ADMIN_FINE, "not writable until its restore is finished");
+        team_admin(t, "topic delete U --yes", ADMIN_FINE, "");
+        team_admin(t, "topic restore T --as U", ADMIN_FINE, "");
+        expect_range(t, 0, "U", 0, 3);
+        stop(t);
+    }
+}
+
 static void ask_for_another(struct team *t)
 {
     struct answer *a = caller_call(t->world->brokers[0].caller, REQUEST_RESTORE_TOPIC, NULL, NULL,
