@@ -29,9 +29,10 @@ within() {
 }
 
 # put FILE TARGET MODE [GROUP]: readers see the whole old file or the whole new one.
+# The directory may belong to a service, so no step follows a link. MODE has no execute bits.
 put() {
-    dd if="$1" of="$2.new" conv=fsync status=none
-    chgrp "${4:-root}" "$2.new"
-    chmod "$3" "$2.new"
-    mv "$2.new" "$2"
+    rm -f "$2.new"
+    (umask "$(printf %03o $((0777 - 0$3)))" && dd if="$1" of="$2.new" conv=excl,fsync status=none)
+    chgrp -h "${4:-root}" "$2.new"
+    mv -T "$2.new" "$2"
 }

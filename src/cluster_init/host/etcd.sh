@@ -17,12 +17,16 @@ etcd_value() { etcd_root get --print-value-only "$1" 2> /dev/null; }
 etcd_has_majority() { etcd_value /skylark > /dev/null; }
 etcd_needs_login() { etcd_as '' get /skylark 2>&1 | grep -Eq 'user name is empty|permission denied'; }
 group_exists() { etcd_root get --prefix /skylark/ 2> /dev/null | grep -aq '"epoch"'; }
+has_group_settings() { [ -n "$(etcd_value /skylark-init/settings)" ]; }
 
 # Only all hosts together found a group: an absent one may have the data of an earlier group.
 servers_may_start() {
     etcd_has_majority || return 1
     group_exists && return
-    listed=$(etcd_root member list 2> /dev/null) && ! echo "$listed" | grep -qv ':2479'
+    listed=$(etcd_root member list 2> /dev/null) || return 1
+    for one in $hosts; do
+        echo "$listed" | grep -qF "https://$one:2479" || return 1
+    done
 }
 
 etcd_ensure() {
@@ -86,6 +90,15 @@ write_etcd_start() {
 reset_member() {
     systemctl stop skylark-etcd
     move_aside "$etcd_data/member"
+}
+
+# The hosts that are left have no majority, so their etcd would never answer again.
+leave_old_etcd() {
+    [ -z "$peer" ] || ! group_exists ||
+        fail "The etcd on $peer has this cluster's records. Run this without --new-etcd."
+    stop_units skylark skylark-join skylark-etcd
+    move_aside "$etcd_data/member"
+    rm -f "$etc/joined"
 }
 
 # A rebuilt founder that reached no other host has started empty under its old id.

@@ -35,7 +35,7 @@ check_old_data() {
     takes_in=false
     case $(old_value shards) in '' | 1) ;; *) fail "A server with several shards cannot join." ;; esac
     ! is_ours "$store" || return 0
-    if [ "$host" = "$source_host" ] && ! { [ -n "$peer" ] && group_exists; }; then
+    if [ "$host" = "$source_host" ] && ! { [ -n "$peer" ] && has_group_settings; }; then
         is_used "$store" || fail "--take-in named this host, but $store has no data." \
             "Stop the single server. Move its data directory to $data, and its settings" \
             "to $conf. If it is on another host, write a new cluster."
@@ -66,7 +66,10 @@ store_paths() {
 
 check_store_paths() {
     store_paths | while read -r path; do
-        case $path/ in // | /home/* | /root/* | /tmp/* | /var/tmp/* | *[!A-Za-z0-9/._+-]*)
+        # The service cannot see the first ones. It must not own the others.
+        case $path/ in /home/* | /root/* | /tmp/* | /var/tmp/* | *[!A-Za-z0-9/._+-]* | // | /opt/ | \
+            /var/ | /var/lib/ | /usr/ | /usr/local/ | /usr/bin/* | /usr/sbin/* | /usr/lib/* | /bin/* | \
+            /sbin/* | /lib/* | /boot/* | /dev/* | /etc/* | /proc/* | /run/* | /sys/* | "$etcd_data"/*)
             fail "The service cannot use $path. Move or mount it below $data, and correct $conf." ;;
         esac
         chroot --userspec=skylark:skylark / test -x "${path%/*}/" ||
