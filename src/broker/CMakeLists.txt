@@ -50,6 +50,7 @@ room(broker
     registration_frame.c
     second_master.c
     stale_routes.c
+    table_journal.c
     storage_names.c
     shortened_log.c
     topic_peers.c
@@ -291,6 +292,7 @@ room(broker
     order/group_starts.c
     order/invariants.c
     order/order.c
+    order/order_changes.c
     order/order_file.c
     pop/ack.c
     pop/leases.c

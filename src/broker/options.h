@@ -33,6 +33,7 @@ struct broker_role {
     int32_t epoch;
     const char *refusal; /* NULL, or why nothing may be appended now */
     int64_t group_start; /* the log offset at which the group's first epoch begins */
+    bool has_old_member; /* The group may elect a replica of release 0.3.0 or earlier. */
 };
 
 /* The master that a RocketMQ controller has named, and what a slave needs to follow it. */

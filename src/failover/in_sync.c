@@ -163,7 +163,8 @@ void in_sync_step(struct failover *node)
         bool has_compacted = !compacts || (link && link->has_compacted);
         in_sync_set_update_joining(set, peer, !may_drop_waiting(node, peer) && has_compacted);
     }
-    store_keep_waiting_local(node->store, may_elect_old_member(set));
+    node->role.has_old_member = may_elect_old_member(set);
+    store_keep_waiting_local(node->store, node->role.has_old_member);
     in_sync_confirm(node);
     if (record_view_is_idle(node) && !node->view.stale) {
         struct group_record draft = node->view.record;

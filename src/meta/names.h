@@ -32,10 +32,13 @@ static inline bool topic_name_is_state(struct slice topic)
 #define MQTT_JOURNAL_TOPIC "rmq_sys_skylark_mqtt"
 #define MQTT_OUTBOX_TOPIC MQTT_JOURNAL_TOPIC "_outbox"
 #define MQTT_FEED_TOPIC MQTT_JOURNAL_TOPIC "_feed"
+/* The recent changes of saved tables (broker/table_journal.h), with a queue for each table. */
+#define TABLE_JOURNAL_TOPIC "rmq_sys_skylark_tables"
 /* Returns whether the topic is one that no request may read, write, create or delete. */
 static inline bool topic_name_is_private(struct slice topic)
 {
-    return topic_name_is_state(topic) || slice_starts(topic, SLICE(MQTT_JOURNAL_TOPIC));
+    return topic_name_is_state(topic) || slice_starts(topic, SLICE(MQTT_JOURNAL_TOPIC)) ||
+           slice_eq(topic, SLICE(TABLE_JOURNAL_TOPIC));
 }
 bool group_name_is_system(struct slice group);
 /* Returns whether each broker group keeps such a topic for itself, also in a cluster that shares its

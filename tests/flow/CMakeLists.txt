@@ -198,7 +198,7 @@ flow_program(rule_model
 # The state of a failover group, without elections.
 flow_program(failover_state_test
   SOURCES consuming/classes_kit.c replication/failover_delivery_flow.c replication/failover_features_flow.c replication/failover_kit.c
-    replication/failover_state_flow.c
+    replication/failover_state_flow.c consuming/syncs_flow.c
   USES flow_kit)
 
 # Mirrors between clusters.

@@ -61,6 +61,15 @@ void flow_make_topic(struct flow *f, const char *topic, int32_t queues);
 /* With attributes, "+key=value". */
 void flow_make_topic_with(struct flow *f, const char *topic, int32_t queues, const char *attributes);
 
+/* Lets earlier work end, and runs a statement. If `counts`, the disk must sync exactly so often during it. */
+#define EXPECT_SYNCS(f, counts, syncs, ...)                                             \
+    do {                                                                                \
+        sim_run_for((f)->sim, 5);                                                       \
+        uint64_t syncs_before = sim_fs_calls((f)->disk, SIM_SYNC);                      \
+        __VA_ARGS__;                                                                    \
+        if (counts) EXPECT_EQ(sim_fs_calls((f)->disk, SIM_SYNC) - syncs_before, syncs); \
+    } while (0)
+
 /* Which seeds a model runs: from SEED on as many as SEEDS says, one when SEED stands alone; without both the first `usual` ones. */
 struct seeds {
     uint64_t first, end;

@@ -227,8 +227,14 @@ static int64_t use_lite_table(struct fs *fs, struct fake_tasks *tasks)
 {
     struct lite_table table = {0};
     int64_t count = 0;
-    lite_table_open(&table, "/config", fs, &tasks->tasks, count_record, &count);
-    FUZZ_EXPECT(!lite_table_close(&table));
+    lite_table_load(&table, "/config", fs, &tasks->tasks);
+    /* The same bytes also serve as a record of the journal. */
+    struct buf text = BUF_EMPTY;
+    err_free(fs_read_file(fs, table.saver.path, SIZE_MAX, &text));
+    lite_changes_format.apply(&table, buf_slice(&text));
+    buf_done(&text);
+    lite_table_restore(&table, count_record, &count);
+    FUZZ_EXPECT(!saver_done(&table.saver));
     return count;
 }
 

@@ -2,6 +2,7 @@
 #include "fuzz/fuzz.h"
 
 #include "broker/pop/leases.h"
+#include "broker/order/order_changes.h"
 #include "broker/order/order_file.h"
 #include "codec/handle/popped.h"
 
@@ -48,6 +49,8 @@ static void try_order(struct slice text)
         FUZZ_EXPECT(!e && back.queues.count == o.queues.count);
     }
     err_free(e);
+    order_changes_format.apply(&o, text);
+    order_file_encode(&o, &out);
     buf_done(&out);
     order_empty(&o);
     order_empty(&back);

@@ -173,8 +173,11 @@ static void on_offset_reset(struct broker *b, struct slice topic, struct slice g
     lite_offset_reset(feature_lite(b), topic, group);
 }
 
+static void hold_journal(struct broker *b) { table_journal_hold(&feature_lite(b)->table.journal); }
+
 const struct feature lite_feature = {
     .leader_only = true,
+    .hold_waiting = hold_journal,
     .start = lite_start,
     .stop = lite_stop,
     .close = lite_free,

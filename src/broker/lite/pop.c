@@ -398,7 +398,7 @@ static enum scan_result look(struct lite_poll *p)
     quota_reader_charge(&p->request.quota, &(struct pinned){buf_slice(&p->body)}, p->body.n > 0);
     if (p->messages) {
         if (p->cold) store_forget_cold(l->broker->store);
-        if (p->notification || !order_syncs(l->order)) return SCAN_FOUND;
+        if (p->notification || !table_journal_is_on(l->broker)) return SCAN_FOUND;
         answer_when_saved(p);
         return SCAN_DETACHED;
     }

@@ -41,8 +41,9 @@ void lite_restore(struct lite *l)
     struct broker *b = l->broker;
     struct restoring restoring = {l};
     const struct map_entry *entry;
-    lite_table_open(&l->table, b->config_directory, b->options.fs, b->tasks, restore_record,
-                    &restoring);
+    lite_table_load(&l->table, b->config_directory, b->options.fs, b->tasks);
+    table_journal_open(&l->table.journal, b, &l->table.saver, &lite_changes_format);
+    lite_table_restore(&l->table, restore_record, &restoring);
     map_done(&restoring.clients);
     replicated_attach(b, &l->table.saver);
     for (size_t at = 0; (entry = map_next(&l->groups, &at));)

@@ -242,7 +242,7 @@ static void finish(struct lite_asking *a)
 {
     lite_table_commit(&a->lite->table);
     a->saved.done = on_saved;
-    if (!a->failed && order_syncs(a->lite->order)) saver_wait(&a->lite->table.saver, &a->saved);
+    if (!a->failed) table_journal_wait(&a->lite->table.journal, &a->saved);
     else reply(a);
 }
 

@@ -3,11 +3,13 @@
 
 #include "base/cursor.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/memory_budget.h"
 #include "codec/bytes/crc.h"
 #include "os/saved_table.h"
 
 enum { FIXED_RECORD_BYTES = 1 + 8 + 3 * 4 };
+enum change_kind { ROW_REMOVED, ROW_ADDED };
 
 struct lite_row {
     struct flat_row flat;
@@ -34,6 +36,16 @@ static struct lite_record read_record(struct cursor *c)
     return record;
 }
 
+/* Returns the bytes of the next record. */
+static struct slice next_row(struct cursor *c)
+{
+    struct slice rest = c->rest;
+    read_record(c);
+    return slice_of(rest.p, rest.n - c->rest.n);
+}
+
+/* --- the file --- */
+
 static void encode_row(const struct flat_row *flat, struct buf *out)
 {
     const struct lite_row *row = LIST_OWNER(flat, struct lite_row, flat);
@@ -43,6 +55,11 @@ static void encode_row(const struct flat_row *flat, struct buf *out)
 static void take_snapshot(void *ctx, struct snapshot *out)
 {
     struct lite_table *table = ctx;
+    uint8_t offset[8];
+    put_be64(offset, (uint64_t)table->journal.position.queue_offset);
+    struct lite_record position = {LITE_RECORD_POSITION, table->journal.position.sequence,
+                                   .topic = slice_of(offset, sizeof offset)};
+    if (position.client_number) write_record(&position, &out->head);
     flat_rows_share(&table->rows, 0, SIZE_MAX, out);
 }
 
@@ -55,7 +72,7 @@ static void render_file(struct slice records, struct buf *out)
 
 static err_t decode_file(void *ctx, struct slice text)
 {
-    const struct lite_table *table = ctx;
+    struct lite_table *table = ctx;
     struct cursor c = {text};
     uint32_t checksum = cursor_u32(&c);
     struct slice records = c.rest;
@@ -63,44 +80,104 @@ static err_t decode_file(void *ctx, struct slice text)
         read_record(&c);
     if (c.failed || checksum != crc_of(records))
         return err_new(ERR_CORRUPT, "the lite subscriptions are truncated or damaged");
-    for (c.rest = records; c.rest.n;) {
-        struct lite_record record = read_record(&c);
-        table->restore(table->restore_ctx, &record);
+    c.rest = records;
+    struct lite_record first = read_record(&c);
+    if (first.kind == LITE_RECORD_POSITION) {
+        records = c.rest;
+        table->journal.position = (struct journal_position){
+            first.client_number, cursor_i64(&(struct cursor){first.topic})};
     }
+    buf_put_slice(&table->loaded, records);
     return NULL;
 }
 
-static void save_changes(void *ctx)
+/* --- the journal --- */
+
+static void take_changes(void *ctx, struct buf *out)
 {
     struct lite_table *table = ctx;
     timer_stop(table->saver.tasks, &table->save);
-    saver_mark(&table->saver);
+    buf_put_slice(out, buf_slice(&table->changes));
+    buf_done(&table->changes);
+}
+
+static bool keep_changes(void *ctx, struct slice changes)
+{
+    struct lite_table *table = ctx;
+    struct cursor c = {changes};
+    while (c.rest.n) {
+        cursor_u8(&c);
+        read_record(&c);
+    }
+    if (!c.failed) buf_put_slice(&table->replayed, changes);
+    return !c.failed;
+}
+
+const struct journal_format lite_changes_format = {take_changes, keep_changes};
+
+static void commit_changes(void *ctx)
+{
+    struct lite_table *table = ctx;
+    table_journal_commit(&table->journal);
 }
 
 /* A write that began at once would hold only the first part of a request's changes. */
-static void note_change(struct lite_table *table)
+static void note_change(struct lite_table *table, enum change_kind kind, const struct lite_row *row)
 {
-    if (table->is_open && !table->save.armed) timer_start(table->saver.tasks, &table->save, 0);
+    if (!table->is_open) return;
+    buf_put_u8(&table->changes, (uint8_t)kind);
+    buf_put(&table->changes, row->bytes, row->size_bytes);
+    if (!table->save.armed) timer_start(table->saver.tasks, &table->save, 0);
 }
 
 void lite_table_commit(struct lite_table *table)
 {
-    if (table->save.armed) save_changes(table);
+    if (table->save.armed) commit_changes(table);
 }
 
-void lite_table_open(struct lite_table *table, const char *directory, struct fs *fs,
-                     struct tasks *tasks, lite_restore_fn *restore, void *ctx)
+/* --- life --- */
+
+void lite_table_load(struct lite_table *table, const char *directory, struct fs *fs,
+                     struct tasks *tasks)
 {
     static const struct table_format format = {TABLE_LITE, .decode = decode_file,
                                                .snapshot = take_snapshot, .render = render_file};
-    table->restore = restore;
-    table->restore_ctx = ctx;
-    timer_init(&table->save, save_changes, table);
+    timer_init(&table->save, commit_changes, table);
     flat_rows_init(&table->rows, encode_row);
     saved_table_init(&table->saver, &format, table, directory, fs, tasks);
     err_t e = saved_table_load(&table->saver);
     if (e) log_warn("lite.unreadable error=\"%s\"", err_text(e));
     err_drop(e, "clients repeat their subscriptions periodically");
+}
+
+static void restore_row(struct slice row, lite_restore_fn *restore, void *ctx)
+{
+    struct lite_record record = read_record(&(struct cursor){row});
+    restore(ctx, &record);
+}
+
+/* The last change of a row decides whether it exists, and its place in the order. */
+void lite_table_restore(struct lite_table *table, lite_restore_fn *restore, void *ctx)
+{
+    struct map last_changes = MAP_EMPTY;
+    for (struct cursor c = {buf_slice(&table->replayed)}; c.rest.n;) {
+        uint8_t *change = table->replayed.p + (table->replayed.n - c.rest.n);
+        cursor_u8(&c);
+        map_put(&last_changes, next_row(&c), change);
+    }
+    for (struct cursor c = {buf_slice(&table->loaded)}; c.rest.n;) {
+        struct slice row = next_row(&c);
+        if (!map_get(&last_changes, row)) restore_row(row, restore, ctx);
+    }
+    for (struct cursor c = {buf_slice(&table->replayed)}; c.rest.n;) {
+        const uint8_t *change = cursor_bytes(&c, 1).p;
+        struct slice row = next_row(&c);
+        if (*change == ROW_ADDED && map_get(&last_changes, row) == change)
+            restore_row(row, restore, ctx);
+    }
+    map_done(&last_changes);
+    buf_done(&table->loaded);
+    buf_done(&table->replayed);
     table->is_open = true;
 }
 
@@ -108,8 +185,10 @@ err_t lite_table_close(struct lite_table *table)
 {
     lite_table_commit(table);
     table->is_open = false;
-    return saver_done(&table->saver);
+    return table_journal_close(&table->journal);
 }
+
+/* --- rows --- */
 
 struct lite_row *lite_table_add(struct lite_table *table, const struct lite_record *record)
 {
@@ -121,7 +200,7 @@ struct lite_row *lite_table_add(struct lite_table *table, const struct lite_reco
     row->size_bytes = bytes;
     table->size_bytes += bytes;
     flat_rows_add(&table->rows, &row->flat);
-    note_change(table);
+    note_change(table, ROW_ADDED, row);
     return row;
 }
 
@@ -130,7 +209,7 @@ void lite_table_remove(struct lite_table *table, struct lite_row *row)
     if (row->size_bytes) {
         table->size_bytes -= row->size_bytes;
         flat_row_remove(&row->flat);
-        note_change(table);
+        note_change(table, ROW_REMOVED, row);
     }
     memory_table_free(row);
 }

@@ -3,7 +3,7 @@
 #include "base/memory_budget.h"
 #include "broker/breaks/breaks.h"
 #include "broker/order/group_starts.h"
-#include "broker/replicated/replicated.h"
+#include "broker/order/order_changes.h"
 #include "broker/storage_names.h"
 #include "broker/stats/group_outcomes.h"
 #include "codec/handle/pop_info.h"
@@ -56,6 +56,7 @@ struct order_queue *order_make_queue(struct order *o, struct slice topic, struct
     q->group = slice_of(texts + topic.n, group.n);
     q->queue_id = queue_id;
     q->unlock_ms = -1;
+    list_node_init(&q->in_changed);
     map_put(&o->queues, k, q);
     return q;
 }
@@ -63,6 +64,7 @@ struct order_queue *order_make_queue(struct order *o, struct slice topic, struct
 static void queue_free(void *queue)
 {
     struct order_queue *q = queue;
+    list_remove(&q->in_changed);
     group_starts_drop(q);
     memory_table_free(q->attempt_id);
     free(q->messages);
@@ -83,17 +85,14 @@ static void on_flush(void *ctx)
 {
     struct order *o = ctx;
     order_tidy(o);
-    saver_mark(&o->saver);
+    table_journal_save(&o->journal);
 }
 
-bool order_syncs(const struct order *o)
+/* q is NULL after a removal, which only the file records. */
+static void changed(struct order *o, struct order_queue *q)
 {
-    return o->broker->cfg->store.flush_disk_type == SYNC_FLUSH || replicated_is_on(o->broker);
-}
-
-static void changed(struct order *o)
-{
-    if (order_syncs(o)) o->saver.dirty = true;
+    if (q) order_changes_note(o, q);
+    else if (table_journal_is_on(o->broker)) o->saver.dirty = true;
     if (!o->flush.armed) timer_start(o->broker->tasks, &o->flush, o->broker->cfg->broker.flush_offsets_ms);
 }
 
@@ -105,9 +104,7 @@ static void write_soon(struct order *o)
 
 void order_when_saved(struct order *o, struct saver_waiter *w)
 {
-    list_node_init(&w->node);
-    if (order_syncs(o)) saver_wait(&o->saver, w);
-    else w->done(w, NULL);
+    table_journal_wait(&o->journal, w);
 }
 
 /* --- finished queues leave the file (invariant O14) --- */
@@ -123,7 +120,7 @@ static bool is_finished(const struct order *o, const struct order_queue *q)
 {
     if (order_in_flight(o, q->topic, q->group, q->queue_id)) return false;
     if (is_lite(q)) return true;
-    if (!order_syncs(o)) return false;
+    if (!table_journal_is_on(o->broker)) return false;
     int64_t end = store_max_offset(o->broker->store, q->topic, q->queue_id);
     return offsets_query(o->broker->offsets, q->topic, q->group, q->queue_id) >= end;
 }
@@ -144,7 +141,7 @@ static void finish_retiring(struct saver_waiter *w, err_t failed)
         q->stage = failed ? ORDER_ACTIVE : ORDER_RETIRED;
         if (failed || !is_lite(q)) continue;
         remove_queue(o, q);
-        changed(o);
+        changed(o, NULL);
     }
     if (failed) retire_later(o);
     err_drop(failed, "the entries stay until the next attempt");
@@ -181,7 +178,7 @@ static size_t find_place(const struct order_queue *q, int64_t offset)
     return low;
 }
 
-static struct order_message *find_message(const struct order_queue *q, int64_t offset)
+struct order_message *order_find_message(const struct order_queue *q, int64_t offset)
 {
     size_t at = find_place(q, offset);
     return at < q->count && q->messages[at].offset == offset ? &q->messages[at] : NULL;
@@ -221,7 +218,7 @@ bool order_is_blocked(const struct order_queue *q, struct slice attempt_id, int6
 
 bool order_is_done(const struct order_queue *q, int64_t offset)
 {
-    const struct order_message *m = q && q->by_groups ? find_message(q, offset) : NULL;
+    const struct order_message *m = q && q->by_groups ? order_find_message(q, offset) : NULL;
     return m && m->acked;
 }
 
@@ -268,7 +265,7 @@ int64_t order_unlocked(struct order *o, int64_t now_ms, void (*each)(void *ctx, 
 
 /* --- pops --- */
 
-static void set_attempt(struct order_queue *q, struct slice attempt_id)
+void order_set_attempt(struct order_queue *q, struct slice attempt_id)
 {
     memory_table_free(q->attempt_id);
     q->attempt_id = attempt_id.p ? memory_table_add(must_dup(attempt_id)) : NULL;
@@ -279,7 +276,7 @@ static void put_counts(const struct order_queue *q, const struct order_pop *pop,
     int32_t least = INT32_MAX;
     enum pop_kind kind = pop_kind_of(q->topic);
     for (size_t i = 0; i < pop->count; i++) {
-        const struct order_message *m = find_message(q, pop->offsets[i]);
+        const struct order_message *m = order_find_message(q, pop->offsets[i]);
         if (m->count) pop_info_put_count(out, kind, q->queue_id, m->offset, m->count);
         if (m->count < least) least = m->count;
     }
@@ -293,6 +290,7 @@ static void hand_out(struct order_message *m, const struct order_pop *pop, bool 
     m->pop_ms = pop->pop_ms;
     m->visible_ms = pop->pop_ms + pop->invisible_ms;
     m->acked = false;
+    m->has_changed = true;
 }
 
 /* All that is out of the queue is what this pop took. */
@@ -302,12 +300,12 @@ static void pop_queue_whole(struct order_queue *q, const struct order_pop *pop, 
     q->messages = NULL;
     q->count = q->cap = 0;
     for (size_t i = 0; i < pop->count; i++) {
-        const struct order_message *before = find_message(&old, pop->offsets[i]);
+        const struct order_message *before = order_find_message(&old, pop->offsets[i]);
         struct order_message *m = order_add_message(q, pop->offsets[i]);
         if (before) m->count = before->count;
         hand_out(m, pop, before, same);
     }
-    q->by_groups = false;
+    q->by_groups = q->is_recorded = false;
     group_starts_drop(q);
     free(old.messages);
 }
@@ -335,6 +333,7 @@ static void reopen_later_messages(struct order_queue *q, const struct order_pop 
         if (m->acked) group_starts_drop(q);
         m->acked = false;
         m->pop_ms = m->visible_ms = 0;
+        m->has_changed = true;
     }
 }
 
@@ -344,7 +343,7 @@ static void pop_by_groups(struct order_queue *q, const struct order_pop *pop, bo
     if (!q->by_groups) q->base = pop->froms[0];
     q->by_groups = true;
     for (size_t i = 0; i < pop->count; i++) {
-        struct order_message *m = find_message(q, pop->offsets[i]);
+        struct order_message *m = order_find_message(q, pop->offsets[i]);
         bool before = m;
         if (!m) m = order_add_message(q, pop->offsets[i]);
         if (!before) m->from = pop->froms[i];
@@ -357,7 +356,7 @@ static void pop_by_groups(struct order_queue *q, const struct order_pop *pop, bo
 /* A redelivery ends the delivery before it. Only the first message is to blame: the others waited for it. */
 static void count_redelivery(struct order *o, const struct order_queue *q, const struct order_pop *pop)
 {
-    const struct order_message *m = pop->count ? find_message(q, pop->offsets[0]) : NULL;
+    const struct order_message *m = pop->count ? order_find_message(q, pop->offsets[0]) : NULL;
     if (!m || m->acked || !m->pop_ms || q->suspended) return;
     struct failed_delivery failure = {
         m->change == INVISIBLE_UNCHANGED ? DELIVERY_TIMED_OUT : DELIVERY_FAILED,
@@ -374,15 +373,15 @@ void order_popped(struct order *o, const struct order_pop *pop, struct buf *coun
     if (!same) count_redelivery(o, q, pop);
     if (pop->groups) pop_by_groups(q, pop, same);
     else pop_queue_whole(q, pop, same);
-    set_attempt(q, pop->attempt_id);
+    order_set_attempt(q, pop->attempt_id);
     q->suspended = false;
+    changed(o, q);
     q->stage = ORDER_ACTIVE;
     q->pop_ms = pop->pop_ms;
     q->invisible_ms = pop->invisible_ms;
     q->used_ms = pop->pop_ms;
     q->unlock_ms = order_unlock_ms(q, pop->pop_ms);
     put_counts(q, pop, count_info);
-    changed(o);
 }
 
 /* --- acknowledgements --- */
@@ -407,6 +406,8 @@ static void drop_first(struct order_queue *q, size_t n)
     if (!q->count) group_starts_drop(q);
 }
 
+void order_drop_before(struct order_queue *q, int64_t offset) { drop_first(q, find_place(q, offset)); }
+
 /* Over all that is acknowledged, without a gap. */
 static int64_t advance(struct order_queue *q)
 {
@@ -419,13 +420,11 @@ static int64_t advance(struct order_queue *q)
 void order_skip(struct order *o, struct slice topic, struct slice group, int32_t queue_id, int64_t offset)
 {
     struct order_queue *q = order_find(o, topic, group, queue_id);
-    size_t n = 0;
     if (!q || !q->by_groups || q->base >= offset) return;
-    while (n < q->count && q->messages[n].offset < offset) n++;
-    drop_first(q, n);
+    order_drop_before(q, offset);
     q->base = offset;
     advance(q);
-    changed(o);
+    changed(o, q);
 }
 
 enum order_result order_ack(struct order *o, struct slice topic, struct slice group, int32_t queue_id, int64_t offset, int64_t pop_ms,
@@ -438,17 +437,17 @@ enum order_result order_ack(struct order *o, struct slice topic, struct slice gr
         *out_next = offset + 1;
         return offset == offsets_query(o->broker->offsets, topic, group, queue_id) ? ORDER_OK : ORDER_IGNORED;
     }
-    struct order_message *m = find_message(q, offset);
+    struct order_message *m = order_find_message(q, offset);
     if (!q->count) return q->by_groups ? ORDER_IGNORED : ORDER_ILLEGAL;
     if (!q->by_groups && pop_ms != q->pop_ms) return ORDER_IGNORED;
     if (!m) return ORDER_ILLEGAL;
     if (q->by_groups && (m->pop_ms != pop_ms || m->acked)) return ORDER_IGNORED;
-    m->acked = true;
+    m->acked = m->has_changed = true;
     *out_next = q->by_groups ? advance(q) : next_of_whole(q);
     /* Each unlock time that passes costs a walk over all queues in order_unlocked(). */
     if (!q->count || *out_next > q->messages[q->count - 1].offset) q->unlock_ms = -1;
     else if (!q->by_groups) q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
-    changed(o);
+    changed(o, q);
     retire_later(o);
     return ORDER_OK;
 }
@@ -457,12 +456,13 @@ bool order_change(struct order *o, struct slice topic, struct slice group, int32
                   bool is_by_consumer)
 {
     struct order_queue *q = order_find(o, topic, group, queue_id);
-    struct order_message *m = q ? find_message(q, offset) : NULL;
+    struct order_message *m = q ? order_find_message(q, offset) : NULL;
     if (!m || m->pop_ms != pop_ms) return false;
     m->change = (uint8_t)invisible_change_after(m->change, is_by_consumer);
     m->visible_ms = visible_ms;
+    m->has_changed = true;
     q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
-    changed(o);
+    changed(o, q);
     return true;
 }
 
@@ -476,9 +476,10 @@ bool order_suspend(struct order *o, struct slice topic, struct slice group, int3
         m->visible_ms = visible_ms;
     }
     q->suspended = true;
+    q->is_recorded = false;
     q->invisible_ms = visible_ms - pop_ms;
     q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
-    changed(o);
+    changed(o, q);
     return true;
 }
 
@@ -487,7 +488,7 @@ void order_clear(struct order *o, struct slice topic, struct slice group, int32_
     struct order_queue *q = order_find(o, topic, group, queue_id);
     if (!q) return;
     remove_queue(o, q);
-    changed(o);
+    changed(o, NULL);
     write_soon(o);
 }
 
@@ -498,7 +499,7 @@ void order_forget(struct order *o, struct slice topic, struct slice group)
         struct order_queue *q = e->value;
         if (!(topic.p ? slice_eq(q->topic, topic) : slice_eq(q->group, group))) continue;
         remove_queue(o, q);
-        changed(o);
+        changed(o, NULL);
         write_soon(o);
     }
 }
@@ -529,6 +530,7 @@ size_t order_in_flight(const struct order *o, struct slice topic, struct slice g
 void order_init(struct order *o, struct broker *b)
 {
     *o = (struct order){.broker = b, .queues = MAP_EMPTY, .offsets_saved.done = finish_retiring};
+    list_init(&o->changed_queues);
     list_node_init(&o->offsets_saved.node);
     timer_init(&o->retire, begin_retiring, o);
     timer_init(&o->flush, on_flush, o);
@@ -564,7 +566,7 @@ static void rebase_future_pops(struct order_queue *q, int64_t now_ms)
     }
 }
 
-void order_begin(struct order *o)
+void order_begin(struct order *o, bool has_replayed)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&o->queues, &at));) {
@@ -572,7 +574,7 @@ void order_begin(struct order *o)
         drop_lost_messages(o, q);
         rebase_future_pops(q, tasks_wall_ms(o->broker->tasks));
         q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
-        if (store_ended_badly(o->broker->store)) catch_up(o, q);
+        if (has_replayed || store_ended_badly(o->broker->store)) catch_up(o, q);
     }
     if (o->queues.count) retire_later(o);
     if (o->saver.dirty) err_drop(saver_write_now(&o->saver), "the next change writes the file");
@@ -584,7 +586,7 @@ err_t order_end(struct order *o)
     timer_stop(o->broker->tasks, &o->flush);
     timer_stop(o->broker->tasks, &o->retire);
     list_remove(&o->offsets_saved.node);
-    return saver_done(&o->saver);
+    return table_journal_close(&o->journal);
 }
 
 void order_empty(struct order *o) { map_done_with(&o->queues, queue_free); }
@@ -594,6 +596,7 @@ void order_hold_waiting(const struct order *o)
     enum { REDELIVERY_MS = 60000 };   /* A message that is not popped again by then is ordinary backlog. */
     int64_t since_ms = tasks_wall_ms(o->broker->tasks) - REDELIVERY_MS;
     const struct map_entry *e;
+    table_journal_hold(&o->journal);
     for (size_t at = 0; (e = map_next(&o->queues, &at));) {
         const struct order_queue *q = e->value;
         size_t i = 0;

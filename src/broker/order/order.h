@@ -11,7 +11,7 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "broker/order/invisible_change.h"
-#include "os/saver.h"
+#include "broker/table_journal.h"
 
 struct broker;
 
@@ -19,6 +19,8 @@ struct order {
     struct broker *broker;
     struct map queues;          /* topic, '@', group, '@', queue id -> struct order_queue */
     struct saver saver;
+    struct table_journal journal;
+    struct list changed_queues; /* Their changes are in no record of the journal yet. */
     struct timer flush;         /* of what nobody waits for */
     struct timer retire;
     struct saver_waiter offsets_saved;
@@ -35,6 +37,7 @@ struct order_message {
     int32_t count;              /* times it was handed out before that one, less those that were given back */
     bool acked;
     uint8_t change;             /* enum invisible_change, since the last pop */
+    bool has_changed;           /* since the queue's last record in the journal */
 };
 
 /* An entry is the only durable record of its acknowledgements until the consumer offsets are saved. */
@@ -59,6 +62,8 @@ struct order_queue {
     struct order_message *messages;   /* ascending offsets; from the first that is not acknowledged on */
     size_t count, cap;
     struct group_starts *starts;      /* by groups: a cache for pops; may be NULL */
+    struct list_node in_changed;
+    bool is_recorded;                 /* The journal has all its messages, so a record needs only the changed ones. */
 };
 
 /* `may_retire` returns whether a start would go on from the saved consumer offsets. */
@@ -97,8 +102,6 @@ void order_clear(struct order *o, struct slice topic, struct slice group, int32_
 void order_forget(struct order *o, struct slice topic, struct slice group);
 /* `done` runs when what changed so far is on disk; at once in a broker that does not sync what it acknowledges. */
 void order_when_saved(struct order *o, struct saver_waiter *w);
-/* Returns whether a change must be saved before its answer. */
-bool order_syncs(const struct order *o);
 /* Drops what is of no use any more. */
 void order_tidy(struct order *o);
 /* Keeps cleaning away from the messages that are in flight (store/hold.h). */

@@ -1,7 +1,7 @@
 /* config/consumerOrderInfo.json. Facts: docs/internals/protocol/store.md 8 */
 #include "broker/order/order_file.h"
 #include "base/json_member.h"
-#include "base/memory_budget.h"
+#include "broker/order/order_changes.h"
 #include "broker/replicated/replicated.h"
 
 #include "base/json.h"
@@ -117,6 +117,13 @@ static void put_names(struct json_out *w, struct slice names, const struct queue
     json_put_object_end(w);
 }
 
+static void put_position(struct json_out *w, const struct journal_position *position)
+{
+    if (!position->sequence) return;
+    json_member_i64(w, "journalOffset", position->queue_offset);
+    json_member_i64(w, "journalSequence", position->sequence);
+}
+
 void order_file_encode(void *ctx, struct buf *out)
 {
     struct arena arena = ARENA_EMPTY;
@@ -127,6 +134,7 @@ void order_file_encode(void *ctx, struct buf *out)
     list_by_names(ctx, &arena, &by_names);
     json_out_init(&w, out, JSON_RAW);
     json_put_object(&w);
+    put_position(&w, &((const struct order *)ctx)->journal.position);
     json_member_i64(&w, "orderInfoCount", (int64_t)by_names.count);
     json_put_key(&w, SLICE("orderedConsumptionLevel"));
     json_put_text(&w, SLICE("QUEUE"));
@@ -243,8 +251,7 @@ static void read_queue(struct json *j, struct order *o, struct slice topic, stru
         q->pop_ms = r.pop_ms;
         q->invisible_ms = r.invisible_ms;
         q->used_ms = r.used_ms;
-        memory_table_free(q->attempt_id);   /* a file may name a queue twice */
-        q->attempt_id = r.attempt_id.p ? memory_table_add(must_dup(r.attempt_id)) : NULL;
+        order_set_attempt(q, r.attempt_id);
         if (groups_rule(&r)) take_groups(q, &r);
         else take_whole(q, &r);
     }
@@ -274,18 +281,22 @@ err_t order_file_decode(void *ctx, struct slice text)
     struct order *o = ctx;
     struct arena arena = {.limit = SIZE_MAX}; /* It holds the broker's own table. */
     struct json j;
+    struct journal_position position = {0};
     order_empty(o);
     json_begin(&j, text, &arena);
     if (json_object(&j)) {
         while (json_next(&j)) {
-            bool table = slice_eq(json_key(&j), SLICE("table"));
-            if (!table) json_skip(&j);
+            struct slice key = json_key(&j);
+            if (slice_eq(key, SLICE("journalOffset"))) position.queue_offset = json_i64(&j);
+            else if (slice_eq(key, SLICE("journalSequence"))) position.sequence = json_i64(&j);
+            else if (!slice_eq(key, SLICE("table"))) json_skip(&j);
             else if (json_object(&j)) read_names(&j, o);
         }
     }
     err_t e = json_end(&j, "consumerOrderInfo.json");
     arena_done(&arena);
     if (e) order_empty(o);
+    else o->journal.position = position;
     return e;
 }
 
@@ -297,7 +308,7 @@ err_t order_open(struct order *o, struct broker *b, bool (*may_retire)(struct or
     o->saver.reuses_backup = true;
     o->may_retire = may_retire;
     err_t e = saved_table_load(&o->saver);
-    order_begin(o);
+    order_begin(o, table_journal_open(&o->journal, b, &o->saver, &order_changes_format) > 0);
     if (!e) replicated_attach(b, &o->saver);
     return e;
 }

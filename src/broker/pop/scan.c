@@ -790,7 +790,7 @@ static void ordered_saved(struct saver_waiter *w, err_t e)
 static void wait_saved(struct poll *poll)
 {
     struct order *o = &poll->pop->order;
-    if (!order_syncs(o)) return;
+    if (!table_journal_is_on(o->broker)) return;
     poll->saved.done = ordered_saved;
     poll->storing += 2;   /* it may be done at once */
     order_when_saved(o, &poll->saved);

@@ -973,6 +973,41 @@ TEST(lite, a_start_keeps_subscriptions_removals_and_evictions)
     }
 }
 
+TEST(lite, each_request_waits_for_one_sync_and_a_start_replays_them)
+{
+    struct flow *f = start_with((const char *[]){on[0], on[1], "flushDiskType=SYNC_FLUSH", NULL});
+    struct lite_popped p;
+    f->stays_warm = true;
+    for (int counts = 0; counts < 2; counts++) {
+        const char *name = counts ? "second" : "first";
+        EXPECT_SYNCS(f, counts, 1, subscribe(f, "PARTIAL_ADD", "c", name));
+        EXPECT_SYNCS(f, counts, 0, subscribe(f, "PARTIAL_ADD", "c", name));
+        EXPECT_SYNCS(f, counts, 1, send(f, name, "x"));
+        EXPECT_SYNCS(f, counts, 1, p = pop(f, "c"));
+        EXPECT_EQ(p.count, 1);
+        EXPECT_SYNCS(f, counts, 1, ack(f, name, &p, 0));
+    }
+    EXPECT_SYNCS(f, true, 1, subscribe(f, "PARTIAL_REMOVE", "c", "first"));
+    subscribe(f, "PARTIAL_REMOVE", "c", "second");
+    subscribe(f, "PARTIAL_ADD", "other", "third");
+    subscribe(f, "PARTIAL_ADD", "c", "second");
+    for (int cuts = 0; cuts < 2; cuts++) {
+        flow_cut_power(f);
+        send(f, "first", "not subscribed");
+        send(f, "second", "2");
+        send(f, "third", "3");
+        p = pop(f, "c");
+        EXPECT_EQ(p.count, 1);
+        EXPECT_TEXT(p.messages[0].body, "2");
+        ack(f, "second", &p, 0);
+        p = pop(f, "other");
+        EXPECT_EQ(p.count, 1);
+        ack(f, "third", &p, 0);
+        subscribe(f, "PARTIAL_ADD", "c", cuts ? "fifth" : "fourth");
+    }
+    flow_stop(f);
+}
+
 TEST(lite, a_start_keeps_a_wildcard_client_and_its_attempt_until_it_expires)
 {
     struct flow *f = start();
@@ -1011,12 +1046,12 @@ TEST(lite, records_beyond_64_mib_are_not_saved)
     struct lite_table table = {0};
     struct lite_row *rows[65];
     struct snapshot saved = {0};
-    lite_table_open(&table, "/store", sim_fs_disk(f->disk), rpc_tasks(f->loop), NULL, NULL);
+    lite_table_load(&table, "/store", sim_fs_disk(f->disk), rpc_tasks(f->loop));
     for (int i = 0; i < 65; i++) rows[i] = lite_table_add(&table, &(struct lite_record){LITE_RECORD_CLIENT, i, slice_of(id, sizeof id)});
     saver_take_snapshot(&table.saver, &saved);
     EXPECT_EQ(snapshot_bytes(&saved), 64 << 20);
     snapshot_done(&saved);
     for (int i = 0; i < 65; i++) lite_table_remove(&table, rows[i]);
-    EXPECT_OK(lite_table_close(&table));
+    EXPECT_OK(saver_done(&table.saver));
     flow_stop(f);
 }

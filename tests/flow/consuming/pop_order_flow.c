@@ -207,12 +207,15 @@ TEST(pop_order, a_group_that_was_reset_is_not_taken_back_there_by_each_start)
 
 static const char *const sync_flush[] = {"flushDiskType=SYNC_FLUSH", NULL};
 
-/* A pop of another group saves the file. */
+/* The deletion of another group, which has popped, saves the file. */
 static bool next_save_lists_group(struct flow *f)
 {
     struct pop_header h = ordered(f, "other");
+    struct delete_group_header gone = {.group_name = SLICE("H"), .clean_offset = true};
     h.consumer_group = SLICE("H");
     EXPECT(pop_with(f, &h).count);
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_SUBSCRIPTIONGROUP, &delete_group_kind, &gone, "", NULL), RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 20);
     struct slice text = sim_fs_peek(f->disk, "/store/config/consumerOrderInfo.json");
     return memmem(text.p, text.n, "T@G", 3);
 }

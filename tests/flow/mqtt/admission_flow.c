@@ -52,3 +52,23 @@ TEST(mqtt_admission, a_publish_needs_memory_for_a_new_queue_and_a_writable_broke
     expect_refusal(device, "unused/1");
     site_free(site);
 }
+
+TEST(mqtt_admission, a_subscription_and_a_publish_wait_for_one_sync)
+{
+    struct site *site =
+        site_new(managed_new(1, 1, (const char *[]){"flushDiskType=SYNC_FLUSH", NULL}));
+    struct flow *f = managed_flow(site->cluster, A);
+    struct device *writer = device_new(site, "writer", NULL);
+    f->stays_warm = true;
+    for (int counts = 0; counts < 2; counts++) {
+        struct device *reader;
+        EXPECT_SYNCS(f, counts, 1, device_publish(writer, "t/unread", "x"));
+        /* One for the session, and one for the subscription. */
+        EXPECT_SYNCS(f, counts, 2, reader = device_new(site, counts ? "b" : "a", "t/read"));
+        EXPECT_SYNCS(f, counts, 1, device_publish(writer, "t/read", "x"));
+        device_expect(reader, "x ");
+        device_leave(reader);
+        sim_run_for(site->cluster->sim, 12030);
+    }
+    site_free(site);
+}
