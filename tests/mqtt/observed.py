@@ -17,6 +17,7 @@ class Server:
         self.metrics_port = skylark.free_ports(1)[0]
         exporter = "metricsExporterType=PROM", f"metricsPromExporterPort={self.metrics_port}"
         self.process = brokers.start_skylark(binary, directory, *exporter, *settings)
+        self.process.ports.append(self.metrics_port)  # It opens after the MQTT port.
         self.port = self.process.mqtt_port
         self.bystander = self.subscriber("bystander")
 

@@ -203,8 +203,9 @@ def status_on_java(target, usual):
     """The broker has its default of no store for users, and finds no waiting message by msgId."""
     if "{delayed}" in target or "{half}" in target:
         return 404
-    lacking = r"/(users|permissions|audit|why|timers/|transactions|groups/\w+/classes)"
-    is_lacking = re.match(lacking, target) or re.match(r"/(mirrors|rules|webhooks|mqtt)", target)
+    lacking = r"/(users|permissions|audit|timers/|transactions|groups/\w+/classes"
+    lacking += r"|why/(?!group|queue)|mirrors|rules|webhooks|mqtt)"
+    is_lacking = re.match(lacking, target)
     return 501 if is_lacking or re.search(r"/(dismiss|history|resize|drain)\b", target) else usual
 
 
