@@ -10,7 +10,6 @@
 #include "store/hold.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { VERSION = 1, HEADER_BYTES = 1 + 8 };
@@ -256,20 +255,20 @@ static enum replay_step replay_at(struct table_journal *j, int64_t queue_offset)
 static size_t replay(struct table_journal *j, int64_t end)
 {
     struct store *store = j->broker->store;
-    size_t applied = 0;
+    size_t applied = 0, unreadable = 0;
     store_wait_for_disk(store, true);
     int64_t at = store_local_min_offset(store, SLICE(TABLE_JOURNAL_TOPIC), queue_of(j));
     if (at < j->position.queue_offset) at = j->position.queue_offset;
     for (enum replay_step step = REPLAY_SKIPPED; at < end && step != REPLAY_AT_GAP; at++) {
         step = replay_at(j, at);
         applied += step == REPLAY_APPLIED;
-        if (step == REPLAY_UNREADABLE)
-            log_often("journal.unreadable path=%s offset=%" PRId64 " text=\"the last changes of "
-                      "this table may be lost, so messages can be delivered again; check the "
-                      "disk\"",
-                      j->saver->path, at);
+        unreadable += step == REPLAY_UNREADABLE;
     }
     store_wait_for_disk(store, false);
+    if (unreadable)
+        log_warn("journal.unreadable path=%s records=%zu text=\"the last changes of this table may "
+                 "be lost, so messages can be delivered again; check the disk\"",
+                 j->saver->path, unreadable);
     return applied;
 }
 
