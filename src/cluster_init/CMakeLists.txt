@@ -1,3 +1,8 @@
+# A project that only uses the library may lack deploy/.
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+
 # The files of a host's directory become the table of templates.h.
 file(GLOB templates CONFIGURE_DEPENDS host/*)
 list(APPEND templates ${PROJECT_SOURCE_DIR}/deploy/tarball/skylark.service)
