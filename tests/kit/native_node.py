@@ -26,6 +26,8 @@ from kit.node import run
 GATEWAY = "198.18.0.1"
 CONTROLLERS = "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
 Json = dict[str, Any]
+# The link of a dead pod lasts as long as its sockets, also into the next case.
+LINK_NUMBERS = itertools.count()
 
 
 class Pod:
@@ -240,7 +242,7 @@ class NativeNode:
         mounts |= {
             path: Path(path) for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")
         }
-        link = f"pod{next(self.numbers)}"
+        link = f"pod{next(LINK_NUMBERS)}"
         mac = f"02:00:00:01:{pod.number // 256:02x}:{pod.number % 256:02x}"
         script = [
             f"ip link add eth0 address {mac} type veth peer name {link} netns {os.getpid()}",
