@@ -16,7 +16,10 @@ etcd_root() { etcd_as "root:$etcd_root_password" "$@"; }
 etcd_value() { etcd_root get --print-value-only "$1" 2> /dev/null; }
 etcd_has_majority() { etcd_value /skylark > /dev/null; }
 etcd_needs_login() { etcd_as '' get /skylark 2>&1 | grep -Eq 'user name is empty|permission denied'; }
-group_exists() { etcd_root get --prefix /skylark/ 2> /dev/null | grep -aq '"epoch"'; }
+etcd_has_record() { etcd_root get --prefix /skylark/ 2> /dev/null | grep -aEq "$1"; }
+# A replica with data writes the second form into an etcd that lacks its group.
+group_exists() { etcd_has_record '"epoch"|^[{]"lost":'; }
+group_is_lost() { etcd_has_record '^[{]"lost":'; }
 has_group_settings() { [ -n "$(etcd_value /skylark-init/settings)" ]; }
 
 # Only all hosts together found a group: an absent one may have the data of an earlier group.
