@@ -596,6 +596,7 @@ TEST(mirror, its_own_cluster_is_no_source)
 TEST(mirror, keeps_its_rate_and_creates_its_group_at_the_source)
 {
     struct two two = two_with("autoCreateSubscriptionGroup=false", "");
+    two.east->stays_warm = two.west->stays_warm = true;
     send_numbered(two.east, "T", 0, "a", 0, 150);
     send_numbered(two.east, "T", 1, "a", 0, 150);
     mirror_create(two.west, EAST_NAMESRV, ",\"maxRate\":20");

@@ -2,6 +2,8 @@
 #include "codec/body/body_heartbeat.h"
 #include "flow/consuming/group_kit.h"
 
+#include <stdlib.h>
+
 #define JAVA_DEFAULT "{\"clientRebalance\":\"true\",\"PROP_CONSUMEORDERLY\":\"false\"}"
 #define JAVA_ASSIGNED "{\"clientRebalance\":\"false\",\"PROP_CONSUMEORDERLY\":\"false\"}"
 #define JAVA_ORDERLY "{\"clientRebalance\":\"false\",\"PROP_CONSUMEORDERLY\":\"true\"}"
@@ -70,6 +72,19 @@ static void produce_100_and_consume_40(struct team *t, int ms)
     commit(t, A, "G", 0, 70);
 }
 
+/* The interval is measured, so it includes the latency of the second sample. */
+static void expect_rates(struct team *t, const char *before, double produced, double consumed,
+                         const char *after)
+{
+    char *rest;
+    team_admin(t, "group scale G", ADMIN_FINE, before);
+    double produce_tps = strtod(strstr(t->output, before) + strlen(before), &rest);
+    double consume_tps = strtod(rest, &rest);
+    EXPECT(produce_tps >= 0.99 * produced && produce_tps <= produced);
+    EXPECT(consume_tps >= 0.99 * consumed && consume_tps <= consumed);
+    EXPECT(slice_starts(slice_text(rest), slice_text(after)));
+}
+
 TEST(scale, rates_and_drain_time_cover_all_brokers)
 {
     struct team *t = team_start(2, 2, NULL);
@@ -77,11 +92,11 @@ TEST(scale, rates_and_drain_time_cover_all_brokers)
     send_messages(t, A, 60);
     send_messages(t, B, 40);
     t->meanwhile = produce_20_and_consume_50;
-    team_admin(t, "group scale G", ADMIN_FINE, "T pull 4 6 2 4 70 2.00 5.00 24\n");
+    expect_rates(t, "T pull 4 6 2 4 70 ", 2, 5, " 24\n");
     team_expect(t, "Up to 4 consumers can help, one per queue; 2 of 6 are idle. Run: skylark admin "
                    "group scale G --topic T --apply queues\n");
     t->meanwhile = produce_100_and_consume_40;
-    team_admin(t, "group scale G", ADMIN_FINE, "T pull 4 6 2 4 130 10.00 4.00 -\n");
+    expect_rates(t, "T pull 4 6 2 4 130 ", 10, 4, " -\n");
     team_expect(t, "does not shrink. At the present speed per consumer, that needs 11 working");
     t->meanwhile = NULL;
     team_admin(t, "group scale G --seconds 1", ADMIN_FINE, "Nothing was consumed");

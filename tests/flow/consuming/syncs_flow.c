@@ -72,10 +72,14 @@ static void send_and_commit(struct flow *f, bool counts)
         .msg_id = counts ? SLICE("b") : SLICE("a"),
     };
     EXPECT_OK(offset_id_parse(slice_text(sent.msg_id), &host, &end.commit_log_offset));
+    /* The op record is appended with the reply. On a slow disk, its sync cannot overtake that. */
+    sim_process_delay_work(f->process, 20);
     EXPECT_SYNCS(
         f, counts, 1,
         EXPECT_EQ(flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &end, NULL, NULL),
                   RESPONSE_SUCCESS));
+    sim_process_delay_work(f->process, 0);
+    sim_run_for(f->sim, 30);
 }
 
 static void pull_and_commit(struct flow *f, bool counts)
@@ -113,11 +117,12 @@ TEST(syncs, no_frequent_request_waits_for_more_than_one)
         plain.queue_id = 2;
         pop_and_ack(f, counts, ordered(f, 0, false));
         pop_and_ack(f, counts, ordered(f, 1, true));
+        pull_and_commit(f, counts);
+        send_and_commit(f, counts);
+        /* These write timers, which are synced again when the wheel has read them. */
         pop_and_ack(f, counts, plain);
         EXPECT_SYNCS(f, counts, 1, send_to(f, 3, "DELAY=18"));
         EXPECT_SYNCS(f, counts, 1, send_to(f, 3, "TIMER_DELAY_SEC=3600"));
-        send_and_commit(f, counts);
-        pull_and_commit(f, counts);
         sim_run_for(f->sim, 2 * SNAPSHOT_MS + 30);
     }
     flow_stop(f);
