@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import tempfile
 import time
+from collections.abc import Sequence
 from typing import Any
 
 from bench.figures.run import BENCH, Run, output_of
@@ -87,6 +88,36 @@ def start_java(run: Run, *settings: str, name: str = JAVA) -> Server:
     own = ["brokerName=b", f"namesrvAddr={names.namesrv}", *JAVA_SETTINGS, *settings]
     process = java_broker.start(directory / "java", directory / "store", own, JVM_OPTIONS)
     return Server(name, process.address, [process], names.namesrv, True, [names], directory)
+
+
+def start_java_replicas(
+    directory: pathlib.Path,
+    namesrv: str,
+    count: int,
+    settings: Sequence[str] = (),
+    options: Sequence[str] = (),
+    env: dict[str, str] | None = None,
+) -> list[Any]:
+    """Starts the SYNC_MASTER "b" and its slaves, which must all acknowledge. The master is first."""
+    common = [SYNC_FLUSH, *JAVA_SETTINGS, *settings, "brokerName=b", f"namesrvAddr={namesrv}"]
+    common += [f"totalReplicas={count}", f"inSyncReplicas={count}"]
+    # A cold JVM exceeds the default timeouts.
+    common += ["syncFlushTimeout=60000", "slaveTimeout=60000"]
+    replicas = []
+    for number in range(count):
+        home = directory / f"java-{number}"
+        own = [*common, f"brokerId={number}", f"brokerRole={'SLAVE' if number else 'SYNC_MASTER'}"]
+        replicas.append(
+            java_broker.start(home, home / "store", own, [*JVM_OPTIONS, *options], env=env)
+        )
+    return replicas
+
+
+def wait_for_send(server: Server, topic: str, **access: object) -> None:
+    """Returns when all replicas have acknowledged a send."""
+    send = remoting.SEND_V2, remoting.send_fields(topic), b"x"
+    with remoting.Caller(server.address, timeout=90, **access) as caller:
+        skylark.wait_for("a send", lambda: caller.call(*send)[0]["code"] == 0, 90, every=0.5)
 
 
 def start_both(run: Run, *settings: str) -> list[Server]:

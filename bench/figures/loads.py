@@ -88,14 +88,8 @@ class Comparison(dict[str, list[Sample]]):
         return [self.median(SKYLARK), self.median(JAVA), self.ratio()]
 
 
-def compare(
-    run: Run, label: str, servers: Sequence[Server], load: Load, limit_s: float = warmup.LIMIT_S
-) -> Comparison:
-    """Warms each server on the load. The rounds alternate, because a machine's speed drifts."""
-    print(f"# {label}", flush=True)
-    for server in servers:
-        warm(run, label, server, load, limit_s)
-        server.wait_until_idle()
+def alternate(run: Run, servers: Sequence[Server], load: Load) -> Comparison:
+    """The servers take turns, because a machine's speed drifts."""
     comparison = Comparison({server.name: [] for server in servers})
     for _ in range(run.rounds):
         for server in servers:
@@ -103,3 +97,14 @@ def compare(
             comparison[server.name].append(load(server))
             server.wait_until_idle()
     return comparison
+
+
+def compare(
+    run: Run, label: str, servers: Sequence[Server], load: Load, limit_s: float = warmup.LIMIT_S
+) -> Comparison:
+    """Warms each server on the load, and measures them in turn."""
+    print(f"# {label}", flush=True)
+    for server in servers:
+        warm(run, label, server, load, limit_s)
+        server.wait_until_idle()
+    return alternate(run, servers, load)

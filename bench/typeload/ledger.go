@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A body starts with the message's number and its send time in ms.
+// A body starts with the message's number and its send time in µs.
 const stampBytes = 16
 
 // A ledger numbers the messages and verifies their deliveries.
@@ -19,6 +19,7 @@ type ledger struct {
 	// Deliveries by group and message number. Only a group's consumer touches its row.
 	seen                                   [][]uint8
 	sent, expected, delivered, pulls, busy atomic.Int64
+	toReply, toDelivery                    latencies
 }
 
 func newLedger(l load) *ledger {
@@ -39,9 +40,9 @@ func (l *ledger) uniqueKey(number int64) string {
 	return fmt.Sprintf("%016X%016X", l.startMs, number)
 }
 
-func (l *ledger) appendBody(body []byte, number, sentMs int64) []byte {
+func (l *ledger) appendBody(body []byte, number int64, sent time.Time) []byte {
 	body = binary.BigEndian.AppendUint64(body, uint64(number))
-	return append(binary.BigEndian.AppendUint64(body, uint64(sentMs)), l.filler...)
+	return append(binary.BigEndian.AppendUint64(body, uint64(sent.UnixMicro())), l.filler...)
 }
 
 // deliver counts a delivery and returns the message's number. The message must be intact, wanted,
@@ -50,8 +51,8 @@ func (l *ledger) deliver(group int, r record) (int64, error) {
 	if len(r.body) != *size || !bytes.Equal(r.body[stampBytes:], l.filler) {
 		return 0, fmt.Errorf("the body at log offset %d is corrupt", r.logOffset)
 	}
-	number, sentMs := int64At(r.body, 0), int64At(r.body, 8)
-	if number < 0 || number >= l.sent.Load() || sentMs < l.startMs {
+	number, sent := int64At(r.body, 0), time.UnixMicro(int64At(r.body, 8))
+	if number < 0 || number >= l.sent.Load() || sent.UnixMilli() < l.startMs {
 		return 0, fmt.Errorf("message %d was not sent in this run", number)
 	}
 	for int64(len(l.seen[group])) <= number {
@@ -62,8 +63,11 @@ func (l *ledger) deliver(group int, r record) (int64, error) {
 		return 0, fmt.Errorf("message %d: delivery %d of %d has reconsumeTimes %d",
 			number, seen+1, l.attempts(number), r.reconsumeTimes)
 	}
-	if (l.timer || seen > 0) && time.Since(time.UnixMilli(sentMs)) < delay {
+	if (l.timer || seen > 0) && time.Since(sent.Truncate(time.Millisecond)) < delay {
 		return 0, fmt.Errorf("message %d came before it was due", number)
+	}
+	if *rate > 0 {
+		l.toDelivery.add(sent)
 	}
 	l.seen[group][number]++
 	l.delivered.Add(1)

@@ -1,7 +1,7 @@
 // typeload sends and consumes one type of message over the remoting protocol, and verifies every
 // delivery. It prints its counts as JSON, or ends with status 2 and the first fault.
 //
-//	typeload transaction|timer|retry|sql|groups --addr HOST:PORT [flags]
+//	typeload plain|transaction|timer|retry|sql|groups --addr HOST:PORT [flags]
 package main
 
 import (
@@ -20,6 +20,7 @@ var (
 	window  = flag.Int("window", 16, "sends in flight on each connection")
 	size    = flag.Int("size", 1024, "bytes of a body, at least 16")
 	seconds = flag.Float64("seconds", 3, "how long to send")
+	rate    = flag.Float64("rate", 0, "messages a second, with --window 1; also prints latencies")
 	timeout = flag.Duration("timeout", time.Minute, "how long the rest of the run may take")
 )
 
@@ -36,6 +37,7 @@ type load struct {
 }
 
 var loads = map[string]load{
+	"plain":       {groups: 1},
 	"transaction": {groups: 1, transaction: true},
 	"timer":       {groups: 1, timer: true},
 	"retry":       {groups: 1, retry: true},
@@ -76,9 +78,13 @@ func run(l *ledger) {
 		go func() { c.run(); consuming.Done() }()
 	}
 	end := time.Now().Add(time.Duration(*seconds * 1e9))
+	due := make(chan time.Time, 1<<16)
+	if *rate > 0 {
+		go schedule(due, end)
+	}
 	for range *conns {
 		producing.Add(1)
-		go func() { produce(l, end); producing.Done() }()
+		go func() { produce(l, due, end); producing.Done() }()
 	}
 	producing.Wait()
 	for l.missing() > 0 {
@@ -92,14 +98,15 @@ func run(l *ledger) {
 
 func main() {
 	flag.CommandLine.Parse(os.Args[min(2, len(os.Args)):])
-	if *addr == "" || *size < stampBytes || loads[os.Args[1]].groups == 0 {
-		die("usage: typeload transaction|timer|retry|sql|groups --addr HOST:PORT [flags]")
+	if *addr == "" || *size < stampBytes || (*rate > 0 && *window != 1) || loads[os.Args[1]].groups == 0 {
+		die("usage: typeload plain|transaction|timer|retry|sql|groups --addr HOST:PORT [flags]")
 	}
 	l := newLedger(loads[os.Args[1]])
 	time.AfterFunc(time.Duration(*seconds*1e9)+*timeout, func() {
 		die("timeout: %d of %d deliveries are missing", l.missing(), l.expected.Load())
 	})
 	run(l)
-	fmt.Printf(`{"msgs":%d,"deliveries":%d,"pulls":%d,"busy":%d}`+"\n",
-		l.sent.Load(), l.delivered.Load(), l.pulls.Load(), l.busy.Load())
+	fmt.Printf(`{"msgs":%d,"deliveries":%d,"pulls":%d,"busy":%d%s%s}`+"\n",
+		l.sent.Load(), l.delivered.Load(), l.pulls.Load(), l.busy.Load(),
+		l.toReply.members("ack"), l.toDelivery.members("e2e"))
 }

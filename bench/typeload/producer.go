@@ -16,13 +16,14 @@ const (
 type producer struct {
 	*ledger
 	conn *connection
+	due  <-chan time.Time
 	end  time.Time
 	body []byte
 }
 
 // produce keeps the window of one connection full until the end.
-func produce(l *ledger, end time.Time) {
-	p := producer{ledger: l, conn: connect(), end: end}
+func produce(l *ledger, due <-chan time.Time, end time.Time) {
+	p := producer{ledger: l, conn: connect(), due: due, end: end}
 	for range *window {
 		p.sendNext()
 	}
@@ -30,12 +31,19 @@ func produce(l *ledger, end time.Time) {
 }
 
 func (p *producer) sendNext() {
+	if *rate > 0 {
+		p.conn.flush()
+		if start, ok := <-p.due; ok {
+			p.send(p.nextNumber(), start)
+		}
+		return
+	}
 	for p.missing() > backlogMax && time.Now().Before(p.end) {
 		p.conn.flush()
 		time.Sleep(time.Millisecond)
 	}
 	if time.Now().Before(p.end) {
-		p.send(p.nextNumber())
+		p.send(p.nextNumber(), time.Now())
 	}
 }
 
@@ -55,8 +63,8 @@ func (p *producer) properties(number, nowMs int64) string {
 		property("TAGS", "TagA")
 }
 
-func (p *producer) send(number int64) {
-	nowMs, sysFlag := time.Now().UnixMilli(), 0
+func (p *producer) send(number int64, start time.Time) {
+	nowMs, sysFlag := start.UnixMilli(), 0
 	if p.transaction {
 		sysFlag = sysPrepared
 	}
@@ -65,17 +73,20 @@ func (p *producer) send(number int64) {
 	fields := fmt.Sprintf(`"a":"%s","b":"%s","c":"TBW102","d":"4","e":"%d","f":"%d","g":"%d",`+
 		`"h":"0","i":"%s","j":"0","k":"false","m":"false"`,
 		producerGroup, *topic, queue, sysFlag, nowMs, p.properties(number, nowMs))
-	p.body = p.appendBody(p.body[:0], number, nowMs)
-	p.conn.request(requestSend, fields, p.body, func(r reply) { p.onSent(number, r) })
+	p.body = p.appendBody(p.body[:0], number, start)
+	p.conn.request(requestSend, fields, p.body, func(r reply) { p.onSent(number, start, r) })
 }
 
-func (p *producer) onSent(number int64, r reply) {
+func (p *producer) onSent(number int64, start time.Time, r reply) {
 	if r.number("code") == codeBusy {
 		p.busy.Add(1)
-		p.send(number)
+		p.send(number, start)
 		return
 	}
 	requireSuccess(r)
+	if *rate > 0 {
+		p.toReply.add(start)
+	}
 	if p.transaction {
 		p.endTransaction(number, r)
 	}

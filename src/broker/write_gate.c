@@ -1,5 +1,7 @@
 #include "broker/write_gate.h"
 
+#include "broker/intake/dedup_mark.h"
+#include "broker/intake/intake_state.h"
 #include "broker/state.h"
 #include "meta/names.h"
 
@@ -13,8 +15,28 @@ const char *write_gate_refusal(const struct broker *b)
     return role->refusal;
 }
 
+static void note_dedup_ids(struct broker *b, const struct message *m, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (rarely(dedup_mark_may_have_id(&m[i]))) feature_intake(b)->has_stored_dedup_id = true;
+}
+
+bool write_gate_stored_without_dedup_ids(const struct broker *b, int64_t log_offset)
+{
+    return b->first_role.kind == BROKER_LEADER && log_offset >= b->log_max_at_start &&
+           !feature_intake(b)->has_stored_dedup_id;
+}
+
 err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
                         enum store_wait wait, append_done *done, void *ctx, struct appended *out)
+{
+    note_dedup_ids(b, m, count);
+    return write_gate_append_send(b, m, count, wait, done, ctx, out);
+}
+
+err_t write_gate_append_send(struct broker *b, const struct message *m, size_t count,
+                             enum store_wait wait, append_done *done, void *ctx,
+                             struct appended *out)
 {
     const char *refusal = write_gate_refusal(b);
     if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
@@ -47,6 +69,7 @@ err_t write_gate_append_own(struct broker *b, const struct message *m, enum stor
     const char *refusal = write_gate_refusal(b);
     if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
     err_t e = b->write_hooks.check ? b->write_hooks.check(b, m) : NULL;
+    note_dedup_ids(b, m, 1);
     return e ? e : store_append(b->store, m, 1, wait, done, ctx, out);
 }
 

@@ -19,6 +19,16 @@ err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
                         enum store_wait wait, append_done *done, void *ctx,
                         struct appended *out) MUST_CHECK;
 
+/* As write_gate_append(), for a send request. Its handler has read the properties, and sets
+ * `has_stored_dedup_id` itself. */
+err_t write_gate_append_send(struct broker *b, const struct message *m, size_t count,
+                             enum store_wait wait, append_done *done, void *ctx,
+                             struct appended *out) MUST_CHECK;
+
+/* Returns whether all records from this log offset on have passed this gate, and none has a
+ * DEDUP_ID. Readers then need not search them for one (intake/dedup_mark.h). */
+bool write_gate_stored_without_dedup_ids(const struct broker *b, int64_t log_offset);
+
 /* As write_gate_append(), for a record that moves an accepted message on: a delivery, a retry or an
  * acknowledgement. It waits for the disk, and may use the reserve of a nearly full one. */
 err_t write_gate_append_followup(struct broker *b, const struct message *m, append_done *done,

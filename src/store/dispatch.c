@@ -35,7 +35,7 @@ static bool may_use_tail(const struct store *s, const struct consume_queue *q)
     return usually(q->first >= 0) || (!q->is_replacement && !deleted_topics_end(&s->deleted_topics, q->topic->name));
 }
 
-static void put_entry(struct store *s, struct consume_queue *q, const struct waiting_record *r)
+static void put_entry(struct store *s, struct consume_queue *q, const struct waiting_record *r, bool holds)
 {
     struct queue_entry e = {
         .log_offset = r->log_offset, .size = r->size, .count = r->count, .tag_hash = r->tag_hash, .queue_offset = r->queue_offset,
@@ -43,11 +43,14 @@ static void put_entry(struct store *s, struct consume_queue *q, const struct wai
     };
     q->tally.end++;
     q->tally.bytes += r->size;
-    if (!journal_is_on(&s->journal) || !may_use_tail(s, q)) {
+    if (journal_is_on(&s->journal) && may_use_tail(s, q)) {
+        journal_add_entry(&s->journal, q, &e);
+    } else if (!journal_is_on(&s->journal) && holds && q->file && !q->pending.n) {
+        held_entries_add(q, &e);
+    } else {
         consume_queue_put(q, &e);
         return;
     }
-    journal_add_entry(&s->journal, q, &e);
     s->unsynced_entry_bytes += queue_kind_entry_bytes(q->kind);
 }
 
@@ -58,14 +61,14 @@ static void touch(struct store *s, struct consume_queue *q)
     q->touched = true;
 }
 
-HOT_PATH static void collect_entries(struct store *s, int64_t upto)
+HOT_PATH static void collect_entries(struct store *s, int64_t upto, bool holds)
 {
     struct waiting_record *r;
     while ((r = fifo_front(&s->records)) && r->log_offset < upto) {
         struct consume_queue *q = r->queue;
         if (!q->deleted) {
             if (rarely(!q->touched)) touch(s, q);
-            put_entry(s, q, r);
+            put_entry(s, q, r, holds);
         }
         fifo_pop(&s->records, sizeof *r);
     }
@@ -128,11 +131,13 @@ void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms)
 {
     if (upto <= s->visible) return;
     assert(!s->options.sync_flush || upto <= s->synced || upto <= s->async_end);   /* S1 */
-    collect_entries(s, upto);
+    bool holds = held_entries_begin(s);
+    collect_entries(s, upto, holds);
     write_entries(s);
     s->visible = upto;
     s->visible_ms = upto_ms;
-    journal_write(s);
+    if (!holds || s->journal.is_urgent) journal_write(s);
+    if (holds) held_entries_schedule(s);
     if (s->index) index_advance(s->index, upto);
     if (s->compaction) compaction_note(s->compaction);
     dispatch_answer_upto(&s->appends, upto);
@@ -146,7 +151,12 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     if (!replication_defers_visibility(&s->replication)) dispatch_publish(s, upto, upto_ms);
 }
 
-static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q, consume_queue_max(q)) : NULL; }
+static err_t unstick_queue(void *store, struct consume_queue *q)
+{
+    struct store *s = store;
+    if (q->pending.n) return write_queue(s, q, consume_queue_max(q));
+    return journal_is_on(&s->journal) ? NULL : consume_queue_write_tail(q);
+}
 
 err_t dispatch_unstick(struct store *s)
 {

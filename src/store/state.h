@@ -13,6 +13,7 @@
 #include "store/index/index.h"
 #include "store/journal/journal.h"
 #include "store/keep.h"
+#include "store/queue/held_entries.h"
 #include "store/queue/mend.h"
 #include "store/queue/queues.h"
 #include "store/cleaning/holds.h"
@@ -208,6 +209,7 @@ struct store {
     struct timer answer_timer;   /* looks for answers that are overdue */
     struct timer retry_timer;    /* STORE_FULL: tries to write again */
     struct timer again_timer;    /* a turn was too long, the rest comes in the next */
+    struct held_entries held;
     struct log_sync log_sync;
     struct queue_sync queue_sync;
     struct resync resync;

@@ -3,11 +3,12 @@
 #include "store_tools/tools_fixture.h"
 
 #include "codec/stored/record.h"
+#include "store/queue/held_entries.h"
 
 #include <stdlib.h>
 
 enum { RECORDS = 9, LOG_BYTES = 8192, QUEUE_ID_AT = 15, OFFSET_AT = 27, OF_A_BATCH = 2, EXPIRED = 64 };
-enum way { AFTER_A_KILL, RESCAN, WITHOUT_QUEUES, REBUILD, WAYS };
+enum way { AFTER_A_KILL, AFTER_AN_ASYNC_KILL, RESCAN, WITHOUT_QUEUES, REBUILD, WAYS };
 
 struct scene {
     struct tools_fixture *t;
@@ -34,13 +35,14 @@ static struct appended append_other(struct scene *s)
     return store_fixture_append(s->f, "Other", 0, body);
 }
 
-static struct scene start(bool batches)
+static struct scene start(bool batches, enum way way)
 {
     struct scene s = {.t = must_zero(sizeof *s.t), .f = store_fixture_new(1), .batches = batches};
     s.t->s = s.f;
     s.t->options = (struct tools_options){
         .fs = sim_fs_disk(s.f->disk), .folder = "/store", .queue_file_entries = 100, .index_slots = 31, .index_entries = 60};
     s.f->options.log_file_bytes = LOG_BYTES;
+    s.f->options.sync_flush = way == AFTER_A_KILL;
     store_fixture_open(s.f);
     return s;
 }
@@ -82,7 +84,8 @@ static void expire_some(struct scene *s)
 static void stop(struct scene *s, enum way way)
 {
     struct fs *fs = s->t->options.fs;
-    if (way == AFTER_A_KILL) store_fixture_kill(s->f);
+    if (way == AFTER_AN_ASYNC_KILL) fake_tasks_advance(&s->f->tasks, ENTRY_HOLD_MS);
+    if (way == AFTER_A_KILL || way == AFTER_AN_ASYNC_KILL) store_fixture_kill(s->f);
     else store_fixture_close(s->f);
     if (way == RESCAN) EXPECT_OK(fs_remove_tree(fs, "/store/consumequeue/Other/0"));
     if (way == WITHOUT_QUEUES) EXPECT_OK(fs_remove_tree(fs, "/store/consumequeue"));
@@ -107,7 +110,7 @@ static void expect_record(struct scene *s, int32_t queue_id, struct appended at)
 
 static void try_bit(bool batches, bool expired, enum way way, int record, int bit)
 {
-    struct scene s = start(batches);
+    struct scene s = start(batches, way);
     snprintf(s.name, sizeof s.name, "batches %d expired %d way %d record %d bit %d", batches, expired, way, record, bit);
     if (expired) expire_some(&s);
     fill(&s);
@@ -139,7 +142,7 @@ TEST(offsets, nor_in_a_queue_whose_beginning_has_expired) { try_bits(false, true
 /* The record of queue 1 with that offset lies behind `before` records of queue 0, and says that it is of this one. */
 static void try_stranger(enum way way, int offset, int before)
 {
-    struct scene s = start(false);
+    struct scene s = start(false, way);
     struct appended stranger = {0};
     snprintf(s.name, sizeof s.name, "way %d offset %d before %d", way, offset, before);
     for (int i = 0; i < offset; i++) append(&s, 1);
@@ -160,6 +163,7 @@ TEST(offsets, a_record_that_names_another_queue_costs_that_one_no_message)
     for (int offset = 0; offset <= RECORDS + 2; offset++)
         for (int before = 0; before <= RECORDS; before++) {
             try_stranger(AFTER_A_KILL, offset, before);
+            try_stranger(AFTER_AN_ASYNC_KILL, offset, before);
             try_stranger(REBUILD, offset, before);
         }
 }
@@ -167,7 +171,7 @@ TEST(offsets, a_record_that_names_another_queue_costs_that_one_no_message)
 /* As the original does it: nothing but the log tells. */
 static void try_made_again(enum way way, int old, int fresh)
 {
-    struct scene s = start(false);
+    struct scene s = start(false, way);
     snprintf(s.name, sizeof s.name, "way %d old %d new %d", way, old, fresh);
     append_other(&s);
     for (int i = 0; i < old; i++) append(&s, 0);
@@ -193,7 +197,7 @@ TEST(offsets, a_gap_that_is_mended_takes_no_wrong_offset_from_the_log)
     static const uint8_t zeros[5 * 20];
     for (int record = 2; record < 7; record++)
         for (int bit = 0; bit < 4; bit++) {
-            struct scene s = start(false);
+            struct scene s = start(false, RESCAN);
             struct file *queue;
             fill(&s);
             store_fixture_close(s.f);
@@ -209,7 +213,7 @@ TEST(offsets, a_gap_that_is_mended_takes_no_wrong_offset_from_the_log)
 
 TEST(offsets, start_and_check_name_the_one_record_that_is_wrong)
 {
-    struct scene s = start(false);
+    struct scene s = start(false, RESCAN);
     fill(&s);
     stop(&s, AFTER_A_KILL);
     flip(&s, s.at[1].log_offset, OFFSET_AT, 2);

@@ -22,7 +22,7 @@ def java(directory, *arguments):
     return [str(word) for word in (CLUSTER, "java", f"-Duser.home={directory}", *arguments)]
 
 
-def start(directory, store, settings, options=("-Xmx512m",), main=java_server.BROKER):
+def start(directory, store, settings, options=("-Xmx512m",), main=java_server.BROKER, env=None):
     """Returns the process, with its `address`, once the name servers in `settings` know it.
 
     The replication port is on all addresses.
@@ -31,7 +31,9 @@ def start(directory, store, settings, options=("-Xmx512m",), main=java_server.BR
     port = skylark.free_ports(1, together=4)[0] + 2
     own = [f"bindAddress={skylark.HOST}", f"brokerIP2={skylark.HOST}", f"storePathRootDir={store}"]
     conf = skylark.broker_conf(directory, port, [*own, *settings])
-    process = java_server.JavaServer(directory, *options, main, "-c", conf).start()
+    process = java_server.JavaServer(directory, *options, main, "-c", conf)
+    process.env |= env or {}
+    process.start()
     process.address = f"{skylark.HOST}:{port}"
     for key, _, value in (setting.partition("=") for setting in settings):
         for namesrv in value.split(";") if key == "namesrvAddr" else ():

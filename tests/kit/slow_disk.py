@@ -11,26 +11,35 @@ from kit.node import run
 DELAY_MS = 300
 
 
-def prepare(process: skylark.Process) -> None:
-    """Call it before the process starts. It puts its files beside the log."""
-    library = process.log.with_name("slow_disk.so")
+def environment(switch: pathlib.Path, delay_ms: int = DELAY_MS) -> dict[str, str]:
+    """Returns the variables for a process whose syncs are delayed while the file `switch` exists."""
+    library = switch.with_name("slow_disk.so")
     if not library.exists():
         run("cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_suffix(".c"))
-    process.env = (process.env or {}) | {
+    return {
         "LD_PRELOAD": str(library),
         "ASAN_OPTIONS": f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0",
-        "SLOW_DISK_FILE": str(process.log.with_suffix(".slow")),
-        "SLOW_DISK_MS": str(DELAY_MS),
+        "SLOW_DISK_FILE": str(switch),
+        "SLOW_DISK_MS": str(delay_ms),
     }
 
 
+def prepare(process: skylark.Process) -> None:
+    """Call it before the process starts. It puts its files beside the log."""
+    process.env = (process.env or {}) | environment(process.log.with_suffix(".slow"))
+
+
 @contextlib.contextmanager
-def delay(process: skylark.Process) -> Iterator[None]:
+def switched_on(variables: dict[str, str]) -> Iterator[None]:
     """Delays each sync during the block. Fails if there was none."""
-    switch = pathlib.Path(process.env["SLOW_DISK_FILE"])
+    switch = pathlib.Path(variables["SLOW_DISK_FILE"])
     switch.touch()
     try:
         yield
-        assert switch.stat().st_size, f"no sync was delayed: {process.log}"
+        assert switch.stat().st_size, f"no sync was delayed: {switch}"
     finally:
         switch.unlink()
+
+
+def delay(process: skylark.Process) -> contextlib.AbstractContextManager[None]:
+    return switched_on(process.env)

@@ -4,10 +4,11 @@ import contextlib
 import functools
 import itertools
 import json
+import pathlib
 from collections.abc import Iterator
 
 from bench.figures import brokers, loads, tables
-from bench.figures.brokers import ASYNC_FLUSH, JAVA, SKYLARK, Server
+from bench.figures.brokers import SYNC_FLUSH, JAVA, SKYLARK, Server
 from bench.figures.run import BENCH, Run, output_of
 from kit import java_broker, remoting, servers, skylark  # type: ignore[import-not-found]
 
@@ -36,25 +37,30 @@ FIFO_GROUP = "fifo"
 fifo_topics = (f"fifo-{number}" for number in itertools.count())
 
 
+def configure_java_proxy(home: pathlib.Path, mode: str, namesrv: str, grpc_port: int) -> None:
+    """The proxy also takes the next port."""
+    proxy = {"proxyMode": mode, "grpcServerPort": grpc_port, "remotingListenPort": grpc_port + 1}
+    proxy |= {"namesrvAddr": namesrv, "localServeAddr": skylark.HOST}
+    proxy |= {"rocketMQClusterName": "DefaultCluster"}
+    (home / "conf").mkdir(exist_ok=True)
+    (home / "conf/rmq-proxy.json").write_text(json.dumps(proxy))
+
+
 def start_java_with_proxy(run: Run) -> Server:
     """Its name server is Skylark's, and is not counted. The proxy listens on all addresses."""
     java_broker.fetch_jars()
     directory = brokers.new_directory(run)
     names = servers.start(run.binary, directory, "namesrv")
     port = skylark.free_ports(1, together=6)[0] + 2
-    settings = [*brokers.JAVA_SETTINGS, ASYNC_FLUSH, "enablePropertyFilter=true", "brokerName=b"]
+    settings = [*brokers.JAVA_SETTINGS, SYNC_FLUSH, "enablePropertyFilter=true", "brokerName=b"]
     settings += [f"namesrvAddr={names.namesrv}", f"storePathRootDir={directory}/store"]
     settings += [f"bindAddress={skylark.HOST}", f"brokerIP2={skylark.HOST}"]
-    proxy = {"grpcServerPort": port + 2, "remotingListenPort": port + 3}
-    proxy |= {"namesrvAddr": names.namesrv, "localServeAddr": skylark.HOST}
-    proxy |= {"proxyMode": "local", "rocketMQClusterName": "DefaultCluster"}
-    (directory / "conf").mkdir()
-    (directory / "conf/rmq-proxy.json").write_text(json.dumps(proxy))
+    configure_java_proxy(directory, "local", names.namesrv, port + 2)
     conf = skylark.broker_conf(directory, port, settings)
     main = "org.apache.rocketmq.proxy.ProxyStartup"
     command = java_broker.java(directory, *brokers.JVM_OPTIONS, main, "-bc", conf)
     process = skylark.Process(command, [], directory / "out", {"ROCKETMQ_HOME": str(directory)})
-    process.grpc_port = proxy["grpcServerPort"]
+    process.grpc_port = port + 2
     process.start_unwatched()
     servers.wait_for_output(process, "startup successfully", seconds=180)
     address = f"{skylark.HOST}:{port}"
@@ -69,7 +75,7 @@ def create_topic(server: Server, topic: str, **more: str) -> None:
 
 
 def prepare(server: Server) -> None:
-    for kind in ROWS.keys() - {"fifo"}:
+    for kind in ROWS.keys() - {"fifo"} | {"plain"}:
         create_topic(server, kind)
     group = {"groupName": FIFO_GROUP, "consumeMessageOrderly": True}
     remoting.call(server.address, CREATE_GROUP, body=group, expect=[0])
@@ -87,15 +93,19 @@ def prepare_round(kind: str, server: Server) -> list[object]:
     return [BENCH / "grpcload/grpcload", kind, *options]
 
 
-def run_round(kind: str, seconds: float, server: Server) -> loads.Sample:
-    command = [*prepare_round(kind, server), "--conns", 4, "--window", 16, "--seconds", seconds]
+def run_round(kind: str, seconds: float, server: Server, rate: int = 0) -> loads.Sample:
+    command = [*prepare_round(kind, server), "--seconds", seconds, "--rate", rate]
+    # A paced sender of typeload has its own connection, because it waits for its next turn.
+    conns, window = (16, 1) if rate and kind != "fifo" else (4, 16)
+    command += ["--conns", conns, "--window", window]
     counts: dict[str, float] = {}
 
     def generate() -> float:
         counts.update(json.loads(output_of(*command)))
         return counts["msgs"]
 
-    return loads.account(server, generate) | {"per_pull": counts["deliveries"] / counts["pulls"]}
+    sample = loads.account(server, generate)
+    return counts | sample | {"per_pull": counts["deliveries"] / counts["pulls"]}
 
 
 def measure_row(run: Run, kind: str, sides: list[Server]) -> list[tables.Cell]:
@@ -103,17 +113,18 @@ def measure_row(run: Run, kind: str, sides: list[Server]) -> list[tables.Cell]:
     load = functools.partial(run_round, kind, run.size(2, 0.2))
     found = loads.compare(run, label, sides, load, limit_s)
     per_pull = (tables.cell_text(found.median(side.name, "per_pull")) for side in sides)
-    return [label, *found.cells(), ", ".join(per_pull)]
+    return [label, *found.cells(), found.ratio(figure="msgs_per_s"), ", ".join(per_pull)]
 
 
 def measure(run: Run) -> Iterator[str]:
     output_of(BENCH / "build")
     yield METHOD
     with contextlib.ExitStack() as stack:
-        sides = [stack.enter_context(brokers.start_skylark(run, ASYNC_FLUSH))]
+        sides = [stack.enter_context(brokers.start_skylark(run, SYNC_FLUSH))]
         if run.has_java:
             sides.append(stack.enter_context(start_java_with_proxy(run)))
         for server in sides:
             prepare(server)
         rows = [measure_row(run, kind, sides) for kind in ROWS]
-    yield tables.table(["Load", *tables.BESIDE_JAVA, f"Messages a pull: {SKYLARK}, {JAVA}"], rows)
+    more = ["Times Java's rate", f"Messages a pull: {SKYLARK}, {JAVA}"]
+    yield tables.table(["Load", *tables.BESIDE_JAVA, *more], rows)

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from bench.figures import brokers, loads, secured, tables
 from bench.figures.brokers import JAVA, SKYLARK, Server
 from bench.figures.run import Run
-from kit import java_broker, remoting, security, servers, skylark  # type: ignore[import-not-found]
+from kit import java_broker, security, servers  # type: ignore[import-not-found]
 from kit.etcd_server import Certificates, Etcd  # type: ignore[import-not-found]
 from kit.replica_group import Group  # type: ignore[import-not-found]
 
 TITLE = "Production settings"
 REPLICAS = 3
-WARM_UP_LIMIT_S = 90
+WARM_UP_LIMIT_S = 240
 SETTINGS = [brokers.SYNC_FLUSH, *security.SETTINGS]
 INNER_USER = {"accessKey": security.ADMIN.name, "secretKey": security.ADMIN.password}
 JAVA_SETTINGS = [
@@ -22,12 +22,6 @@ JAVA_SETTINGS = [
         for step in ("authentication", "authorization")
     ),
     f"innerClientAuthenticationCredentials={json.dumps(INNER_USER)}",
-    "brokerName=b",
-    f"totalReplicas={REPLICAS}",
-    f"inSyncReplicas={REPLICAS}",
-    # A cold JVM exceeds the default timeouts.
-    "syncFlushTimeout=60000",
-    "slaveTimeout=60000",
 ]
 
 
@@ -59,23 +53,16 @@ def start_java(run: Run, certificates: Certificates) -> Server:
     java_broker.fetch_jars()
     directory = brokers.new_directory(run)
     names = servers.start(run.binary, directory, "namesrv")
-    common = [*SETTINGS, *brokers.JAVA_SETTINGS, *JAVA_SETTINGS, f"namesrvAddr={names.namesrv}"]
-    options = [*brokers.JVM_OPTIONS, *(f"-D{line}" for line in tls_settings(certificates))]
-    replicas = []
-    for number in range(REPLICAS):
-        home = directory / f"java-{number}"
-        role = [f"brokerId={number}", f"brokerRole={'SLAVE' if number else 'SYNC_MASTER'}"]
-        replicas.append(java_broker.start(home, home / "store", common + role, options))
+    settings = [*security.SETTINGS, *JAVA_SETTINGS]
+    options = [f"-D{line}" for line in tls_settings(certificates)]
+    replicas = brokers.start_java_replicas(directory, names.namesrv, REPLICAS, settings, options)
     return Server(JAVA, replicas[0].address, [*replicas, names], is_jvm=True)
 
 
 def prepare(server: Server, certificates: Certificates) -> Server:
-    """Returns when all replicas have acknowledged a send."""
     secured.create_topics(server, certificates.ca)
     secured.add_user(server, certificates.ca)
-    send = remoting.SEND_V2, remoting.send_fields(f"{secured.TOPIC}-000000"), b"x"
-    with remoting.Caller(server.address, secured.USER, timeout=90, ca=certificates.ca) as caller:
-        skylark.wait_for("a send", lambda: caller.call(*send)[0]["code"] == 0, 90, every=0.5)
+    brokers.wait_for_send(server, f"{secured.TOPIC}-000000", user=secured.USER, ca=certificates.ca)
     return server
 
 

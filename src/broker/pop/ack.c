@@ -413,7 +413,7 @@ static size_t offsets_named(struct broker *b, const struct ack_of *of, const str
 {
     int64_t max = store_max_offset(b->store, of->topic, of->queue_id);
     size_t n = 0;
-    for (size_t i = 0; i < BATCH_ACK_BITS_MAX; i++) {
+    for (size_t i = 0, end = ack_bits_end(bits); i < end; i++) {
         int64_t offset;
         if (!ack_bits_has(bits, i) || __builtin_add_overflow(of->start_offset, (int64_t)i, &offset)) continue;
         if (offset >= 0 && offset <= max) offsets[n++] = offset;

@@ -106,6 +106,7 @@ static void put_records(struct poll *poll, const struct scanned *t, int64_t star
 /* A copy: until the check point is stored the records may leave memory. */
 static void add_records(struct poll *poll, const struct scanned *t, int64_t start_offset, struct read_result *r)
 {
+    buf_reserve(&poll->body, r->bytes);
     for (size_t i = 0; i < r->slices; i++) put_records(poll, t, start_offset, r->slice[i].bytes);
     read_result_release(r);
 }

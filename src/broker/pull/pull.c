@@ -17,11 +17,13 @@
 #include "broker/quota/readers.h"
 #include "broker/retention/retention.h"
 #include "broker/start_offsets/later_queues.h"
+#include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "codec/lmq.h"
 #include "codec/stored/attempts.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 #include "broker/stats/group_outcomes.h"
 
@@ -250,7 +252,9 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
     store_attach_files(b->store, r);
     if (rarely(topic_name_is_dead_letter(h->topic)) && r->slices && counts_own_attempts(b, call, h))
         restart_attempts(r);
-    for (size_t i = 0; i < r->slices; i++) dedup_mark_records(&r->slice[i]);
+    if (r->slices && !write_gate_stored_without_dedup_ids(b, record_log_offset(r->slice[0].bytes.p))) {
+        for (size_t i = 0; i < r->slices; i++) dedup_mark_records(&r->slice[i]);
+    }
     call_reply_pinned(call, code, remark, &pull_reply_kind, &reply, r->slice, r->slices);
 }
 

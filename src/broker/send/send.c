@@ -212,7 +212,7 @@ static err_t send_one(struct admission *a, struct dedup_send *dedup)
     e = is_half ? intake_half(b, call, h, known, &m, &text) : intake_delay(b, &m, known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, quota.reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
-    if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
+    if (!e) e = write_gate_append_send(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
     if (rarely(quota.must_reserve) && !e && text.n) reserve_queues(b, call, h, &m);
     if (e) pending_free(p);   /* refused: send_done will not run */
@@ -303,8 +303,8 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
     size_t count = messages->n / sizeof(struct message);
     struct appended *appended = must_alloc(count * sizeof *appended);
     struct pending_send *p = pending_new(b, call, h, known->unique_key, reply_at_ms);
-    err_t e = write_gate_append(b, (const struct message *)(const void *)messages->p, count,
-                                intake_wait(b, known), send_done, p, appended);
+    err_t e = write_gate_append_send(b, (const struct message *)(const void *)messages->p, count,
+                                     intake_wait(b, known), send_done, p, appended);
     if (!e) remember(p, dedup, (const void *)messages->p, appended);
     int64_t bytes = 0;
     for (size_t i = 0; !e && i < count; i++) bytes += appended[i].size;
@@ -326,7 +326,7 @@ static err_t append_as_one(struct broker *b, struct call *call, const struct sen
     intake_batch(b, call, h, topic, known, count, &m);
     struct pending_send *p = pending_new(b, call, h, known->unique_key, reply_at_ms);
     p->one_record = true;
-    e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
+    e = write_gate_append_send(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
     if (e) pending_free(p);
     else count_put(b, topic->config.name, known, (int64_t)count, p->appended.size);
@@ -360,6 +360,7 @@ static err_t send_batch(struct admission *a, struct dedup_send *dedup)
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages, &has_dedup_id);
+    if (rarely(has_dedup_id)) feature_intake(b)->has_stored_dedup_id = true;
     if (!e && rarely(has_dedup_id)) e = mark_batch(b, call, h, topic, &messages, &marked);
     if (e) goto done;
     struct quota_demand quota = {.cost = cost_of(&messages)};
@@ -439,6 +440,7 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     if (!e && rarely(mqtt_producers_are_served(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
         goto done;
     if (!e && (!dedup || is_retried)) known_properties_read(h.properties, &known);
+    if (!e && rarely(known.dedup_id.n)) feature_intake(b)->has_stored_dedup_id = true;
     if (!e) e = is_batch ? send_batch(&a, dedup) : send_one(&a, dedup);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */
     else if (e) send_failed(b, call, e);

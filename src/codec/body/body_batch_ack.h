@@ -38,6 +38,13 @@ bool batch_ack_bits_read(struct slice text, struct ack_bits *out);
 /* Appends the text, without zero bytes at its end. */
 void batch_ack_bits_write(const struct ack_bits *bits, struct buf *out);
 static inline bool ack_bits_has(const struct ack_bits *bits, size_t i) { return bits->bytes[i / 8] >> (i % 8) & 1; }
+/* No bit from this one on is set. */
+static inline size_t ack_bits_end(const struct ack_bits *bits)
+{
+    size_t n = sizeof bits->bytes;
+    while (n && !get_be64(bits->bytes + n - 8)) n -= 8;
+    return n * 8;
+}
 static inline void ack_bits_add(struct ack_bits *bits, size_t i) { bits->bytes[i / 8] |= (uint8_t)(1 << (i % 8)); }
 
 #endif

@@ -1,5 +1,6 @@
 /* Sends that look like retries and are none: reused message objects, and consumed messages. */
 #include "broker/state.h"
+#include "broker/write_gate.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "codec/stored/reserved_properties.h"
@@ -308,11 +309,11 @@ static struct sent send_on(struct flow *f, const char *topic, const char *more, 
     return send_copy(f, &pulled.messages[pulled.count - 1], more, body);
 }
 
-/* Stores it as a Java broker does. */
+/* Stores it as it is, as a mirror does. */
 static void store_unmarked(struct flow *f, struct message m)
 {
     struct appended appended;
-    EXPECT_OK(store_append(f->broker->store, &m, 1, STORE_WAIT_DISK, NULL, NULL, &appended));
+    EXPECT_OK(write_gate_append(f->broker, &m, 1, STORE_WAIT_DISK, NULL, NULL, &appended));
     sim_run_for(f->sim, 1000);
 }
 
@@ -334,6 +335,22 @@ TEST(dedup_reuse, an_id_that_was_stored_without_a_mark_is_delivered_with_one)
         flow_send(f, "T", 0, "DEDUP_ID=1", "dropped");
         flow_send(f, "T", 0, "DEDUP_ID=1;MSG_REGION=r", "queried");
         EXPECT_TEXT(pair_bodies(f, "T"), "a old b pulled popped queried");
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, an_unmarked_id_gets_its_mark_in_a_broker_that_has_seen_no_other_id)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct flow *f = start_with_window(NULL);
+        flow_send(f, "T", 0, "", "a");
+        store_unmarked(f, (struct message){.topic = SLICE("T"),
+                                           .body = SLICE("old"),
+                                           .properties = flow_properties("DEDUP_ID=1")});
+        if (restarts) flow_restart(f);
+        flow_send(f, "T", 0, "", "b");
+        struct message pulled = flow_pull(f, "T", 0, 0, "*").messages[1];
+        EXPECT(properties_get(pulled.properties, SLICE("SKYLARK_DEDUP_MARK")).n);
         flow_stop(f);
     }
 }

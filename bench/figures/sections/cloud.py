@@ -1,0 +1,167 @@
+"""Three replicas whose disks and network are as slow as a cloud's, beside Java with the same."""
+
+import functools
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+
+from bench.figures import brokers, delays, loads, tables
+from bench.figures.brokers import JAVA, SKYLARK, Server
+from bench.figures.run import BENCH, Run, output_of
+from bench.figures.sections import message_types
+from kit import etcd_server, java_broker, java_server, servers, skylark  # type: ignore[import-not-found]
+from kit.replica_group import Group  # type: ignore[import-not-found]
+
+TITLE = "Cloud disks and networks"
+REPLICAS, SENDERS, RATE, BACKLOG = 3, 64, 500, 1_000_000
+KINDS = {"plain": "Plain", "fifo": "FIFO over gRPC", "transaction": "Transactional"}
+WARM_UP_LIMIT_S = 50
+METHOD = f"""\
+Three replicas with `SYNC_FLUSH` acknowledge each send. Each sync takes {delays.SYNC_MS} ms longer,
+and each round trip {delays.ROUND_TRIP_MS} ms, also those of clients and of the separate proxy.
+Skylark is a failover group with its defaults. Java is a `SYNC_MASTER` with two slaves, which
+acknowledge before they sync. The loads are those of [message types](#message-types): the rate is
+that of {SENDERS} synchronous senders, and the latencies are at {RATE} messages a second."""
+
+Row = list[tables.Cell]
+
+
+def start_skylark(run: Run) -> Server:
+    directory = brokers.new_directory(run)
+    etcd = etcd_server.Etcd(directory, quick=False)
+    group = Group(run.binary, directory, size=REPLICAS, etcd=etcd)
+    for replica in group.replicas:
+        replica.process.env = delays.disk_environment(run)
+        replica.start()
+    leader = group.wait_until_in_sync(every=0.2)
+    replicas = [replica.process for replica in (leader, *group.others(leader))]
+    processes = [group.add("proxy"), *replicas]
+    uncounted = [group.names, *etcd.members]
+    return Server(SKYLARK, leader.address, processes, group.namesrv, False, uncounted, directory)
+
+
+def start_java(run: Run) -> Server:
+    directory = brokers.new_directory(run)
+    names = servers.start(run.binary, directory, "namesrv")
+    replicas = brokers.start_java_replicas(
+        directory, names.namesrv, REPLICAS, env=delays.disk_environment(run)
+    )
+    port = skylark.free_ports(1, together=2)[0]
+    home = directory / "proxy"
+    proxy = java_server.JavaServer(home, *brokers.JVM_OPTIONS, java_server.PROXY)
+    message_types.configure_java_proxy(home, "cluster", names.namesrv, port)
+    proxy.grpc_port = port
+    proxy.start_unwatched()
+    servers.wait_for_output(proxy, "startup successfully", seconds=180)
+    return Server(
+        JAVA, replicas[0].address, [proxy, *replicas], names.namesrv, True, [names], directory
+    )
+
+
+def percentiles(found: loads.Comparison, name: str, kind: str) -> str:
+    medians = (found.median(name, f"{kind}_{rank}_us") for rank in ("p50", "p99", "p999"))
+    return ", ".join(tables.number(us / 1000, 2) for us in medians if us is not None)
+
+
+def measure_kind(run: Run, kind: str, sides: list[Server]) -> tuple[Row, list[Row]]:
+    label = KINDS[kind]
+    full = functools.partial(message_types.run_round, kind, run.size(1.5, 0.2))
+    if kind == "fifo":  # Its consumers need several times as long as its senders.
+        full = functools.partial(message_types.run_round, kind, run.size(0.5, 0.1))
+    rates = loads.compare(run, label, sides, full, WARM_UP_LIMIT_S)
+    paced = functools.partial(message_types.run_round, kind, run.size(4, 0.2), rate=RATE)
+    latencies = loads.alternate(run, sides, paced)
+    per_second = [rates.median(name, "msgs_per_s") for name in (SKYLARK, JAVA)]
+    return [label, *per_second, rates.ratio(figure="msgs_per_s"), rates.ratio()], [
+        [f"{label}, {end}", *(percentiles(latencies, name, figure) for name in (SKYLARK, JAVA))]
+        for end, figure in (("until the send returns", "ack"), ("until delivery", "e2e"))
+    ]
+
+
+def measure_lone_send(run: Run, sides: list[Server]) -> str:
+    lone = loads.sends(run, topic="plain", conns=1, window=1)
+    with brokers.start_sink(run) as sink:
+        found = loads.alternate(run, [sink, *sides], lone)
+    p50_ms = {name: (found.median(name, "ack_p50_us") or 0) / 1000 for name in found}
+    sync_ms, round_trip_ms = delays.measure_sync_ms(run), p50_ms.pop(sink.name)
+    floor_ms = sync_ms + 2 * round_trip_ms
+    results = [f"{ms:.1f} ms with {name} ({ms / floor_ms:.2f} times)" for name, ms in p50_ms.items()]
+    return (
+        f"A lone send needs one sync of {sync_ms:.1f} ms, and two round trips of "
+        f"{round_trip_ms:.1f} ms: to the leader, and to its followers. That is {floor_ms:.1f} ms. "
+        f"Its p50 is {', and '.join(results)}."
+    )
+
+
+def write_backlog(run: Run, server: Server, topic: str) -> None:
+    """Pages that nobody has read are not mapped, so the kernel can drop them all."""
+    count = run.size(BACKLOG, 64_000)
+    loads.mqload(server, "produce", topic=topic, count=count, batch=32, window=4)
+    os.sync()
+    assert server.directory
+    for path in server.directory.glob("*/store/commitlog/*"):
+        with path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    server.wait_until_idle()
+
+
+def measure_beside_backlog(server: Server, topic: str) -> loads.Sample:
+    """The paced load lasts as long as the other group reads."""
+    options = ["--addr", server.address, "--topic", "plain", "--rate", RATE, "--seconds", 120]
+    command = [str(word) for word in (brokers.mqload_program(), "e2e", "--json", *options)]
+    with subprocess.Popen([*command, "--warmup", "0"], stdout=subprocess.PIPE) as paced:
+        reader = loads.mqload(server, "consume", topic=topic, group=topic, check="len")
+        paced.send_signal(signal.SIGUSR1)
+        sample: loads.Sample = json.loads(paced.communicate()[0].splitlines()[-1])
+    print(sample)
+    if paced.returncode:
+        raise RuntimeError("the paced load has failed")
+    return sample | {"read_per_s": reader["msgs_per_s"], "disk_mb": reader["server_read_mb"]}
+
+
+def measure_backlog(run: Run, server: Server) -> str:
+    alone, beside = [], []
+    for topic in (f"Backlog{number}" for number in range(run.rounds)):
+        write_backlog(run, server, topic)
+        with delays.applied(run):
+            seconds = run.size(3, 0.3)
+            alone.append(loads.mqload(server, "e2e", topic="plain", rate=RATE, seconds=seconds))
+            beside.append(measure_beside_backlog(server, topic))
+    found = loads.Comparison(alone=alone, beside=beside)
+    read_per_s, disk_mb = (found.median("beside", key) or 0 for key in ("read_per_s", "disk_mb"))
+    rows: list[Row] = [
+        [label, *((found.median(name, key) or 0) / 1000 for name in found)]
+        + [found.ratio("beside", "alone", key)]
+        for label, key in (("Until the send returns", "ack_p99_us"), ("Until delivery", "e2e_p99_us"))
+    ]
+    return (
+        f"Another consumer group reads a backlog from Skylark's leader, {tables.number(read_per_s)} "
+        f"messages a second, for which the broker reads {tables.number(disk_mb)} MB from the "
+        "disk. Reads are not delayed.\n\n"
+    ) + tables.table([f"p99 in ms at {RATE} a second", "Alone", "Beside it", "Ratio"], rows)
+
+
+def measure(run: Run) -> Iterator[str]:
+    output_of(BENCH / "build")
+    if run.has_java:
+        java_broker.fetch_jars()
+    etcd_server.program("etcd")
+    delays.enter_network()
+    sides = [start_skylark(run), *([start_java(run)] if run.has_java else [])]
+    for server in sides:
+        message_types.prepare(server)
+        brokers.wait_for_send(server, "groups")
+    yield METHOD
+    with delays.applied(run):
+        results = {kind: measure_kind(run, kind, sides) for kind in KINDS}
+        lone_send = measure_lone_send(run, sides)
+    columns = ["Messages a second", *tables.BESIDE_JAVA, "The same per CPU second"]
+    yield tables.table(columns, [rate for rate, _ in results.values()])
+    rows = [row for _, latencies in results.values() for row in latencies]
+    yield tables.table(["Latency in ms: p50, p99, p99.9", SKYLARK, JAVA], rows)
+    yield lone_send
+    for java in sides[1:]:
+        java.__exit__()
+    yield measure_backlog(run, sides[0])
