@@ -16,6 +16,8 @@ option(SKYLARK_LTO "optimize across files, as releases are: 5 to 10 % less CPU t
 option(SKYLARK_TESTS "build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(SKYLARK_FUZZ "build the fuzz targets (needs clang)" OFF)
 option(SKYLARK_COVERAGE "count what runs, for tools/coverage (needs clang)" OFF)
+set(SKYLARK_PROFILE_WRITE "" CACHE PATH "count what runs, and write a profile to this directory")
+set(SKYLARK_PROFILE_USE "" CACHE PATH "optimize by the profile in this directory")
 
 add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-Wall -Wextra $<$<BOOL:${PROJECT_IS_TOP_LEVEL}>:-Werror> -Wshadow $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> -Wno-missing-field-initializers $<$<C_COMPILER_ID:GNU>:-Wno-maybe-uninitialized> -fno-strict-aliasing)
@@ -51,6 +53,10 @@ endif()
 
 if(SKYLARK_COVERAGE)
   include(cmake/coverage.cmake)
+endif()
+
+if(SKYLARK_PROFILE_WRITE OR SKYLARK_PROFILE_USE)
+  include(cmake/profile.cmake)
 endif()
 
 if(SKYLARK_LTO)

@@ -4,7 +4,8 @@
 #                make test-full  every suite: more arrangements, all SDKs, valgrind, more seeds
 #                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball,
 #                            and three hosts from `skylark cluster init`; needs root
-#                make release    the fully optimized build that packages and benchmarks use, in build/release
+#                make release    an optimized build, in build/release
+#                make profiled   the same, guided by a profile, in build/profiled; `make dist` and the benchmarks use it
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make dist   the Debian packages, the chart, and tarballs and images for amd64 and arm64, in build/dist
 #                make night  the full run with hours of new seeds, the deep analyzer and the heavy cases
@@ -12,7 +13,7 @@
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
 # For an application's tests, run `make quick` and then `build/quick/src/app/skylark server --dev`.
-.PHONY: generate run quick cluster test test-full test-platforms lint night coverage release configure-release install deb arm64 dist api
+.PHONY: generate run quick cluster test test-full test-platforms lint night coverage release configure-release profiled install deb arm64 dist api
 DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
@@ -76,6 +77,20 @@ configure-release:
 	tools/install build
 	cmake -S . -B build/release -G Ninja -DCMAKE_BUILD_TYPE=Release -DSKYLARK_TESTS=OFF -DSKYLARK_LTO=ON
 
+# Builds a program that counts what it runs, trains it unless it is unchanged, and builds again.
+COUNTING = build/instrumented/src/app/skylark
+PROFILE = $(CURDIR)/build/instrumented/profile
+profiled:
+	tools/install build go etcd
+	cmake -S . -B build/instrumented -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DCMAKE_C_FLAGS_MINSIZEREL=-O2 \
+		-DSKYLARK_TESTS=OFF -DSKYLARK_PROFILE_WRITE="$(PROFILE)"
+	cmake --build build/instrumented --target skylark
+	test "$(PROFILE)/complete" -nt $(COUNTING) || { rm -rf "$(PROFILE)" build/profiled \
+		&& bench/train $(COUNTING) > build/instrumented/train.log && touch "$(PROFILE)/complete"; }
+	cmake -S . -B build/profiled -G Ninja -DCMAKE_BUILD_TYPE=Release -DSKYLARK_TESTS=OFF -DSKYLARK_LTO=ON \
+		-DSKYLARK_PROFILE_USE="$(PROFILE)"
+	cmake --build build/profiled
+
 # The program, man pages, units of systemd, and a configuration file unless there is one.
 install: release
 	cmake --install build/release --prefix $(PREFIX)
@@ -96,9 +111,9 @@ arm64:
 
 # `make dist CROSS=` builds only for this machine.
 CROSS ?= $(if $(filter x86_64,$(shell uname -m)),arm64)
-dist: release $(CROSS)
+dist: profiled $(CROSS)
 	tools/install package image etcd-current
-	tools/dist build/release build/dist $(CROSS:%=build/%)
+	tools/dist build/profiled build/dist $(CROSS:%=build/%)
 
 # The API reference of libskylark, build/api/index.html.
 api:

@@ -17,13 +17,16 @@ from kit.replica_group import Group  # type: ignore[import-not-found]
 TITLE = "Cloud disks and networks"
 REPLICAS, SENDERS, RATE, BACKLOG = 3, 64, 500, 1_000_000
 KINDS = {"plain": "Plain", "fifo": "FIFO over gRPC", "transaction": "Transactional"}
+# A FIFO consumer acknowledges one message of a queue at a time, which limits its rate.
+FIFO_RATE = 200
 WARM_UP_LIMIT_S = 50
 METHOD = f"""\
 Three replicas with `SYNC_FLUSH` acknowledge each send. Each sync takes {delays.SYNC_MS} ms longer,
 and each round trip {delays.ROUND_TRIP_MS} ms, also those of clients and of the separate proxy.
 Skylark is a failover group with its defaults. Java is a `SYNC_MASTER` with two slaves, which
 acknowledge before they sync. The loads are those of [message types](#message-types): the rate is
-that of {SENDERS} synchronous senders, and the latencies are at {RATE} messages a second."""
+that of {SENDERS} synchronous senders, and the latencies are at {RATE} messages a second, or
+{FIFO_RATE} for FIFO."""
 
 Row = list[tables.Cell]
 
@@ -71,7 +74,8 @@ def measure_kind(run: Run, kind: str, sides: list[Server]) -> tuple[Row, list[Ro
     if kind == "fifo":  # Its consumers need several times as long as its senders.
         full = functools.partial(message_types.run_round, kind, run.size(0.5, 0.1))
     rates = loads.compare(run, label, sides, full, WARM_UP_LIMIT_S)
-    paced = functools.partial(message_types.run_round, kind, run.size(4, 0.2), rate=RATE)
+    rate = FIFO_RATE if kind == "fifo" else RATE
+    paced = functools.partial(message_types.run_round, kind, run.size(5, 0.2), rate=rate)
     latencies = loads.alternate(run, sides, paced)
     per_second = [rates.median(name, "msgs_per_s") for name in (SKYLARK, JAVA)]
     return [label, *per_second, rates.ratio(figure="msgs_per_s"), rates.ratio()], [

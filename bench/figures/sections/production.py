@@ -62,7 +62,10 @@ def start_java(run: Run, certificates: Certificates) -> Server:
 def prepare(server: Server, certificates: Certificates) -> Server:
     secured.create_topics(server, certificates.ca)
     secured.add_user(server, certificates.ca)
-    brokers.wait_for_send(server, f"{secured.TOPIC}-000000", user=secured.USER, ca=certificates.ca)
+    # The load's topics must stay empty: a leader sends a new group back from any other offset.
+    probe, access = f"{secured.TOPIC}Probe", secured.options_of(security.ADMIN, certificates.ca)
+    loads.mqload(server, "topics", topic=probe, topics=1, queues=1, **access)
+    brokers.wait_for_send(server, f"{probe}-000000", user=secured.USER, ca=certificates.ca)
     return server
 
 
