@@ -172,6 +172,7 @@ def readme(plan):
     options |= {"needs": CLIENTS, "locks": ["maven"], "cores": plan.pick(0.4, 0.7)}
     yield plan.suite("readme/snippets", "interop/readme", *plan.quick, **options)
     yield plan.suite("readme/manual", "manual/run", *plan.quick, **options)
+    yield plan.suite("readme/transcripts", "manual/transcripts", *plan.quick, **options)
 
 
 def soak(plan):
