@@ -33,17 +33,27 @@ def describe_commit() -> str:
     return (git("rev-parse", "--short", "HEAD") or "unknown") + changes
 
 
+def describe_build(binary: str) -> str:
+    cache = pathlib.Path(binary).parents[2] / "CMakeCache.txt"
+    settings = cache.read_text() if cache.exists() else ""
+    if "SKYLARK_LTO:BOOL=ON" not in settings:
+        return "a build without link-time optimization"
+    is_profiled = re.search(r"^SKYLARK_PROFILE_USE:PATH=.", settings, re.MULTILINE)
+    return f"the build of `make {'profiled' if is_profiled else 'release'}`"
+
+
 def describe_origin(binary: str, is_full: bool) -> dict[str, str]:
     return {
         "commit": describe_commit(),
         "program": hashlib.sha256(pathlib.Path(binary).read_bytes()).hexdigest(),
+        "build": describe_build(binary),
         "machine": describe_machine(),
         "form": FULL if is_full else "reduced",
     }
 
 
 def where(result: section.Result) -> str:
-    return f"at commit {result.origin['commit']}, on {result.origin['machine']}"
+    return "with {build} at commit {commit}, on {machine}".format(**result.origin)
 
 
 def render(results: list[section.Result]) -> str:
@@ -60,10 +70,8 @@ def render(results: list[section.Result]) -> str:
 
 
 def render_headline(results: list[section.Result]) -> str:
-    blocks = [
-        f"{r.headline}\n\nThe machine has {r.origin['machine']}." for r in results if r.headline
-    ]
-    return "\n\n".join(blocks)
+    machine = f"The machine has {results[0].origin['machine']}."
+    return "\n\n".join([*(result.headline for result in results if result.headline), machine])
 
 
 def replace_figures(path: pathlib.Path, figures: str) -> None:

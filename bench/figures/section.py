@@ -22,7 +22,7 @@ from bench.figures.run import BENCH, Run
 from kit import skylark, unit_sandbox  # type: ignore[import-not-found]
 
 # The order of the run and of the page. Sections that are not listed follow.
-ORDER = """everyday production cloud security message_types loop_delay peers sync_flush queues grpc
+ORDER = """everyday async_flush message_types production cloud security loop_delay peers queues grpc
     replication object_storage name_server definitions mqtt client_library features
     quotas""".split()
 TIMEOUT_S = 900

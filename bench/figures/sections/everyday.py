@@ -1,5 +1,7 @@
 """The loads that most applications have, beside the Java broker and the empty sink."""
 
+import os
+import pathlib
 from collections.abc import Iterator
 
 from bench.figures import application, brokers, loads, tables
@@ -8,14 +10,18 @@ from bench.figures.run import Run
 
 TITLE = "Sending and consuming"
 PIPELINED, PACED = "Send, 512 in flight", "Send 2,000 a second"
+MANY_CONNECTIONS = "Send, 256 connections with one in flight each"
 CONSUME = "Consume from memory, 32 a pull"
 QUEUES, BACKLOG, PASSES = 8, 200_000, 3
+BODY_BYTES, SECTOR_BYTES = 1024, 512
 METHOD = f"""\
+Both brokers have `SYNC_FLUSH`, which is Skylark's default.
 With the official client, 16 threads send synchronously, with keys, and two push consumer groups
 receive each message, which counts once. Its warm-up starts with 50,000 messages at full speed.
 The other loads come from `mqload`, on 8 connections unless stated.
 A round of consuming reads {BACKLOG:,} messages {PASSES} times, with one pull in flight per
-queue. The empty sink answers at once and stores nothing, so it shows the cost of the sockets."""
+queue. The empty sink answers at once and stores nothing, so it shows the cost of the sockets.
+Disk bytes are all that the block device writes, including the file system's journal."""
 
 Results = dict[str, loads.Comparison]
 Row = list[tables.Cell]
@@ -36,17 +42,28 @@ def compare_consuming(run: Run, both: list[Server]) -> loads.Comparison:
         return loads.compare(run, CONSUME, [sink, *both], consume)
 
 
-def compare_sends(run: Run, both: list[Server]) -> Results:
+def device_bytes_written(directory: pathlib.Path) -> int:
+    """Returns 0 if the file system names no block device."""
+    device = directory.stat().st_dev
+    counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counters.read_text().split()[6]) * SECTOR_BYTES if counters.exists() else 0
+
+
+def compare_sends(run: Run, both: list[Server], *labels: str) -> Results:
+    def send_paced(server: Server) -> loads.Sample:
+        before = device_bytes_written(run.directory)
+        sample = loads.mqload(server, "produce", rate=2000, seconds=run.size(2, 0.5), warmup=0)
+        os.sync()
+        written = device_bytes_written(run.directory) - before
+        return sample | {"disk": written / (sample["msgs"] * BODY_BYTES)}
+
     sends = {
-        PIPELINED: loads.sends(run, seconds=2, lead_s=1),
-        "Send, 256 connections with one in flight each": loads.sends(run, conns=256, window=1),
-        PACED: loads.sends(run, seconds=2, rate=2000),
+        PIPELINED: (loads.sends(run, seconds=2, lead_s=1), 90),
+        MANY_CONNECTIONS: (loads.sends(run, conns=256, window=1), 40),
+        PACED: (send_paced, 40),
     }
     with brokers.start_sink(run) as sink:
-        return {
-            label: loads.compare(run, label, [sink, *both], load, 75 if label == PIPELINED else 40)
-            for label, load in sends.items()
-        }
+        return {label: loads.compare(run, label, [sink, *both], *sends[label]) for label in labels}
 
 
 def compare_small_sends(run: Run, both: list[Server]) -> Results:
@@ -61,6 +78,18 @@ def compare_small_sends(run: Run, both: list[Server]) -> Results:
 
 def latency_row(label: str, comparison: loads.Comparison, kind: str) -> Row:
     return [label, *(comparison.latency(name, kind) for name in (SKYLARK, JAVA))]
+
+
+def disk_row(paced: loads.Comparison) -> Row:
+    cells = (paced.median(name, "disk") or None for name in (SKYLARK, JAVA))
+    return ["Disk bytes per payload byte, at 2,000 sends a second", *cells]
+
+
+def cost_table(results: Results) -> str:
+    return tables.table(
+        ["Messages per CPU second", *tables.BESIDE_JAVA, "Share of the empty sink"],
+        [[label, *one.cells(), one.ratio(SKYLARK, SINK)] for label, one in results.items()],
+    )
 
 
 def memory_row(label: str, both: list[Server], key: str) -> Row:
@@ -80,24 +109,22 @@ def headline(results: Results) -> str:
 
 
 def measure(run: Run) -> Iterator[str]:
-    both = brokers.start_both(run, brokers.ASYNC_FLUSH)
+    both = brokers.start_both(run, brokers.SYNC_FLUSH)
     memory = [memory_row("Resident memory after the start", both, "VmRSS")]
     loads.prime(both)
-    results = compare_sends(run, both)
+    results = compare_sends(run, both, PIPELINED, MANY_CONNECTIONS, PACED)
     results[CONSUME] = compare_consuming(run, both)
     client = application.compare(run, both)
     results = {application.LABEL: client} | results | compare_small_sends(run, both)
     memory.append(memory_row("Memory after all loads, without mapped files", both, "RssAnon"))
     run.headline = headline(results)
     yield METHOD
-    yield tables.table(
-        ["Messages per CPU second", *tables.BESIDE_JAVA, "Share of the empty sink"],
-        [[label, *one.cells(), one.ratio(SKYLARK, SINK)] for label, one in results.items()],
-    )
+    yield cost_table(results)
     latencies = [
         latency_row("Official client, until the send returns", client, "ack"),
         latency_row("Official client, until delivery", client, "e2e"),
         latency_row(PACED, results[PACED], "ack"),
         latency_row(PIPELINED, results[PIPELINED], "ack"),
+        disk_row(results[PACED]),
     ]
-    yield tables.table(["Latency (p50, p99) and memory", SKYLARK, JAVA], latencies + memory)
+    yield tables.table(["Latency (p50, p99), disk and memory", SKYLARK, JAVA], latencies + memory)

@@ -14,7 +14,8 @@ from kit import java_broker, remoting, servers, skylark  # type: ignore[import-n
 
 TITLE = "Message types"
 METHOD = """\
-Messages sent per server CPU second, with all work until the last one is acknowledged. Producers
+Both brokers have `SYNC_FLUSH`. The figures are messages sent per server CPU second, with
+all work until the last one is acknowledged. Producers
 keep 16 sends in flight on each of 4 connections, to 8 queues. Meanwhile each group long-polls for
 up to 32 messages. A lost, repeated, corrupt, early or unwanted delivery fails the run, and so does
 a FIFO message out of order. Java runs broker and proxy in one process. Only FIFO uses gRPC."""
