@@ -176,6 +176,19 @@ TEST(restore, never_chooses_a_drill_or_passes_over_a_newer_one)
     world_end();
 }
 
+TEST(restore, keeps_the_file_by_which_cluster_init_knows_a_host)
+{
+    struct machine *m = world_begin(1), *target = machine_new();
+    struct fs *fs = sim_fs_disk(target->f->disk);
+    struct file_info info;
+    back_up(m, "T", 1);
+    EXPECT_OK(fs_make_folder(fs, "/store"));
+    EXPECT_OK(fs_put_file(fs, "/store/cluster-host", SLICE("id mq1\n")));
+    EXPECT_OK(machine_restore(target, newest));
+    EXPECT_OK(fs_info(fs, "/store/cluster-host", &info));
+    world_end();
+}
+
 TEST(restore, refuses_a_wrong_key_and_a_used_directory_and_writes_nothing)
 {
     struct machine *m = world_begin(1), *target = machine_new();

@@ -88,7 +88,7 @@ const struct command member_forget_commands[] = {
         .name = "cluster forget",
         .params = params,
         .start = forget,
-        .asks = "stops reporting that this member is down",
+        .asks = "stops reporting that this member is down:",
         .summary = "Forget a broker group or proxy that is gone for good.",
         .help = "Remove a broker group or a proxy that is down from the cluster's members, so\n"
                 "that commands, 'doctor' and the metrics no longer miss it. No message is moved\n"

@@ -93,7 +93,7 @@ static bool is_cleared(const char *name)
 bool store_restore_knows(const char *name)
 {
     return is_cleared(name) || strcmp(name, "commitlog") == 0 || strcmp(name, "lock") == 0 ||
-           strcmp(name, RESTORE_INCOMPLETE_MARK) == 0;
+           strcmp(name, RESTORE_INCOMPLETE_MARK) == 0 || strcmp(name, "cluster-host") == 0;
 }
 
 static void clear_root_entry(void *c, const char *name)
