@@ -1,6 +1,6 @@
 /* delay_packets DEVICE MICROSECONDS: creates a TUN device, and hands each packet that is routed to
- * it back to the kernel after that delay. Some kernels lack netem. Prints a line when it is ready. */
-#define _GNU_SOURCE
+ * it back to the kernel after that delay. Some kernels lack netem. Prints a line when it is ready.
+ */
 #include <err.h>
 #include <fcntl.h>
 #include <linux/if_tun.h>

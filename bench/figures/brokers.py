@@ -98,7 +98,7 @@ def start_java_replicas(
     options: Sequence[str] = (),
     env: dict[str, str] | None = None,
 ) -> list[Any]:
-    """Starts the SYNC_MASTER "b" and its slaves, which must all acknowledge. The master is first."""
+    """Starts the SYNC_MASTER "b" and its slaves, in that order. All must acknowledge."""
     common = [SYNC_FLUSH, *JAVA_SETTINGS, *settings, "brokerName=b", f"namesrvAddr={namesrv}"]
     common += [f"totalReplicas={count}", f"inSyncReplicas={count}"]
     # A cold JVM exceeds the default timeouts.

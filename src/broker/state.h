@@ -75,6 +75,7 @@ struct broker {
     struct addr advertised;
     struct slice cluster;
     bool stopping;
+    bool has_stored_dedup_id;           /* see write_gate_stored_without_dedup_ids() */
     struct guard *guard;                /* NULL with security off: see access.h */
     struct saver *tables[TABLE_COUNT];  /* those given to replicated_attach() */
     struct state_log *state_log;        /* NULL outside failover mode */

@@ -1,8 +1,8 @@
 #include "broker/write_gate.h"
 
-#include "broker/intake/dedup_mark.h"
-#include "broker/intake/intake_state.h"
 #include "broker/state.h"
+#include "codec/dedup.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 const char *write_gate_refusal(const struct broker *b)
@@ -17,14 +17,16 @@ const char *write_gate_refusal(const struct broker *b)
 
 static void note_dedup_ids(struct broker *b, const struct message *m, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        if (rarely(dedup_mark_may_have_id(&m[i]))) feature_intake(b)->has_stored_dedup_id = true;
+    for (size_t i = 0; i < count; i++) {
+        if (m[i].sys_flag & SYS_FLAG_INNER_BATCH || dedup_may_have_id(m[i].properties))
+            b->has_stored_dedup_id = true;
+    }
 }
 
 bool write_gate_stored_without_dedup_ids(const struct broker *b, int64_t log_offset)
 {
     return b->first_role.kind == BROKER_LEADER && log_offset >= b->log_max_at_start &&
-           !feature_intake(b)->has_stored_dedup_id;
+           !b->has_stored_dedup_id;
 }
 
 err_t write_gate_append(struct broker *b, const struct message *m, size_t count,

@@ -88,6 +88,20 @@ static void write_entries(struct store *s)
     buf_clear(&s->touched);
 }
 
+void dispatch_write_held(void *store)
+{
+    struct store *s = store;
+    timer_stop(s->tasks, &s->held.timer);
+    if (journal_is_on(&s->journal)) {
+        journal_write(s);
+        return;
+    }
+    err_t e = s->stuck ? NULL : held_entries_write_tails(&s->queues.files);
+    if (!e) return;
+    s->stuck = true;
+    store_stop_writing(s, STORE_FULL, err_in(e, "write consume queue entries"));
+}
+
 static void tell_arrivals(struct store *s)
 {
     for (size_t at = 0; at < s->arrivals.n; at += sizeof(struct arrival)) {
@@ -131,13 +145,14 @@ void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms)
 {
     if (upto <= s->visible) return;
     assert(!s->options.sync_flush || upto <= s->synced || upto <= s->async_end);   /* S1 */
-    bool holds = held_entries_begin(s);
+    /* SYNC_FLUSH would gain little beside its sync, and an entry lets recovery correct a corrupt record (S21). */
+    bool holds = held_entries_begin(&s->held, !s->options.sync_flush && !s->closed && !s->stuck);
     collect_entries(s, upto, holds);
     write_entries(s);
     s->visible = upto;
     s->visible_ms = upto_ms;
     if (!holds || s->journal.is_urgent) journal_write(s);
-    if (holds) held_entries_schedule(s);
+    if (holds) held_entries_schedule(&s->held, journal_is_on(&s->journal) ? s->journal.block.n : s->queues.files.tail_bytes);
     if (s->index) index_advance(s->index, upto);
     if (s->compaction) compaction_note(s->compaction);
     dispatch_answer_upto(&s->appends, upto);

@@ -256,6 +256,8 @@ void dispatch_answer_upto(struct fifo *waiting, int64_t upto);
 /* Answers whoever waits with a copy of e. Takes e. */
 void dispatch_fail_waiting(struct store *s, err_t e);
 void dispatch_answer_overdue(void *store);
+/* Writes the held entries (S33). A failure sets `stuck`, and stops writing. */
+void dispatch_write_held(void *store);
 /* Tries to write the entries that are stuck. */
 err_t dispatch_unstick(struct store *s) MUST_CHECK;
 

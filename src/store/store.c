@@ -109,7 +109,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     store_set_cold_read_divisor(s, options->cold_read_divisor);
     flush_init(s);
     journal_init(s);
-    held_entries_init(s);
+    held_entries_init(&s->held, tasks, dispatch_write_held, s);
     resync_init(s);
     mend_init(s);
     clean_init(s);

@@ -12,7 +12,7 @@ DELAY_MS = 300
 
 
 def environment(switch: pathlib.Path, delay_ms: int = DELAY_MS) -> dict[str, str]:
-    """Returns the variables for a process whose syncs are delayed while the file `switch` exists."""
+    """Returns the variables that delay a process's syncs while the file `switch` exists."""
     library = switch.with_name("slow_disk.so")
     if not library.exists():
         run("cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_suffix(".c"))

@@ -18,10 +18,10 @@ def measure(run: Run) -> Iterator[str]:
     client = application.compare(run, both)
     rate = tables.cell_text(sends[PIPELINED].median(SKYLARK))
     run.headline = (
-        f"With `ASYNC_FLUSH` on both, Skylark takes {rate} sends per CPU second with 512 in flight, "
-        f"which is {sends[PIPELINED].ratio()} times Java."
+        f"With `ASYNC_FLUSH` on both, Skylark takes {rate} sends per CPU second "
+        f"with 512 in flight, which is {sends[PIPELINED].ratio()} times Java."
     )
-    yield "Both brokers have `ASYNC_FLUSH`, which is Java's default. The loads are the same as above."
+    yield "Both brokers have `ASYNC_FLUSH`, which is Java's default. The loads are those above."
     yield everyday.cost_table({application.LABEL: client} | sends)
     rows = [
         everyday.latency_row("Official client, until delivery", client, "e2e"),

@@ -91,7 +91,9 @@ def measure_lone_send(run: Run, sides: list[Server]) -> str:
     p50_ms = {name: (found.median(name, "ack_p50_us") or 0) / 1000 for name in found}
     sync_ms, round_trip_ms = delays.measure_sync_ms(run), p50_ms.pop(sink.name)
     floor_ms = sync_ms + 2 * round_trip_ms
-    results = [f"{ms:.1f} ms with {name} ({ms / floor_ms:.2f} times)" for name, ms in p50_ms.items()]
+    results = [
+        f"{ms:.1f} ms with {name} ({ms / floor_ms:.2f} times)" for name, ms in p50_ms.items()
+    ]
     return (
         f"A lone send needs one sync of {sync_ms:.1f} ms, and two round trips of "
         f"{round_trip_ms:.1f} ms: to the leader, and to its followers. That is {floor_ms:.1f} ms. "
@@ -135,15 +137,14 @@ def measure_backlog(run: Run, server: Server) -> str:
             beside.append(measure_beside_backlog(server, topic))
     found = loads.Comparison(alone=alone, beside=beside)
     read_per_s, disk_mb = (found.median("beside", key) or 0 for key in ("read_per_s", "disk_mb"))
-    rows: list[Row] = [
-        [label, *((found.median(name, key) or 0) / 1000 for name in found)]
-        + [found.ratio("beside", "alone", key)]
-        for label, key in (("Until the send returns", "ack_p99_us"), ("Until delivery", "e2e_p99_us"))
-    ]
+    rows: list[Row] = []
+    for label, key in ("Until the send returns", "ack_p99_us"), ("Until delivery", "e2e_p99_us"):
+        p99_ms = ((found.median(name, key) or 0) / 1000 for name in found)
+        rows.append([label, *p99_ms, found.ratio("beside", "alone", key)])
     return (
-        f"Another consumer group reads a backlog from Skylark's leader, {tables.number(read_per_s)} "
-        f"messages a second, for which the broker reads {tables.number(disk_mb)} MB from the "
-        "disk. Reads are not delayed.\n\n"
+        f"Another consumer group reads a backlog from Skylark's leader, "
+        f"{tables.number(read_per_s)} messages a second, for which the broker reads "
+        f"{tables.number(disk_mb)} MB from the disk. Reads are not delayed.\n\n"
     ) + tables.table([f"p99 in ms at {RATE} a second", "Alone", "Beside it", "Ratio"], rows)
 
 

@@ -118,29 +118,11 @@ RARE_PATH static void put_marked_record(struct message m, struct buf *out)
     buf_done(&marked);
 }
 
-/* Many records pass here, so this only searches for the name, from its rare letter. */
-static bool has_id_name(struct slice properties)
-{
-    enum { BEFORE_P = 4, NAME_BYTES = sizeof PROPERTY_DEDUP_ID - 1 };
-    for (struct slice rest = properties; rest.n > NAME_BYTES;) {
-        const uint8_t *p = memchr(rest.p + BEFORE_P, 'P', rest.n - NAME_BYTES);
-        if (!p) break;
-        if (!memcmp(p - BEFORE_P, PROPERTY_DEDUP_ID, NAME_BYTES)) return true;
-        rest = slice_skip(rest, (size_t)(p - BEFORE_P - rest.p) + 1);
-    }
-    return false;
-}
-
 static bool may_have_id(struct slice record)
 {
     enum { SYS_FLAG_AT = 36 };
     return get_be32(record.p + SYS_FLAG_AT) & SYS_FLAG_INNER_BATCH ||
-           has_id_name(record_properties(record));
-}
-
-bool dedup_mark_may_have_id(const struct message *m)
-{
-    return m->sys_flag & SYS_FLAG_INNER_BATCH || has_id_name(m->properties);
+           dedup_may_have_id(record_properties(record));
 }
 
 void dedup_mark_records(struct pinned *records)

@@ -11,8 +11,6 @@
 #include "base/buf.h"
 #include "base/pin.h"
 
-struct message;
-
 /* Returns whether the DEDUP_ID of a send request, or else of a record, is another message's. */
 bool dedup_mark_is_copied(struct slice mark, struct slice id, bool is_request);
 /* Turns a request's properties into a record's. They stay as they are without a DEDUP_ID, and
@@ -23,8 +21,5 @@ void dedup_mark_put_batch(struct slice body, struct buf *out);
 /* Replaces whole records on their way to a consumer by a marked copy, if any of them lacks its
  * mark. That happens if another broker stored it, or if it was too large. */
 void dedup_mark_records(struct pinned *records);
-
-/* Returns false only if the message has no DEDUP_ID. */
-bool dedup_mark_may_have_id(const struct message *m);
 
 #endif

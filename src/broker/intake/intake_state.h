@@ -11,7 +11,6 @@ struct intake {
     struct map settlements;  /* dead-letter topic -> the request that is changing its marks */
     uint16_t unique_counter; /* of the unique keys made for clients that sent none */
     uint16_t process;        /* The low bits of the process id, for those keys. */
-    bool has_stored_dedup_id; /* A record of this run may have a DEDUP_ID. */
     struct incident incidents[INCIDENT_KINDS][INCIDENT_SLOTS];
 };
 

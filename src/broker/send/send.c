@@ -360,7 +360,7 @@ static err_t send_batch(struct admission *a, struct dedup_send *dedup)
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages, &has_dedup_id);
-    if (rarely(has_dedup_id)) feature_intake(b)->has_stored_dedup_id = true;
+    if (rarely(has_dedup_id)) b->has_stored_dedup_id = true;
     if (!e && rarely(has_dedup_id)) e = mark_batch(b, call, h, topic, &messages, &marked);
     if (e) goto done;
     struct quota_demand quota = {.cost = cost_of(&messages)};
@@ -440,7 +440,7 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     if (!e && rarely(mqtt_producers_are_served(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
         goto done;
     if (!e && (!dedup || is_retried)) known_properties_read(h.properties, &known);
-    if (!e && rarely(known.dedup_id.n)) feature_intake(b)->has_stored_dedup_id = true;
+    if (!e && rarely(known.dedup_id.n)) b->has_stored_dedup_id = true;
     if (!e) e = is_batch ? send_batch(&a, dedup) : send_one(&a, dedup);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */
     else if (e) send_failed(b, call, e);

@@ -253,7 +253,7 @@ void journal_advance(struct store *s)
 {
     if (!journal_is_on(&s->journal)) {
         if (usually(!should_turn_on(s))) return;
-        held_entries_write(s);
+        dispatch_write_held(s);
         if (s->stuck) return;
         turn_on(s);
     } else if (is_cycle_due(s)) {

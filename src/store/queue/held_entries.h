@@ -2,10 +2,7 @@
  *
  * An entry that follows a quiet period is written at once. Entries that follow it closely are
  * visible from their queue's tail, and go to the queue files or the journal a little later. A start
- * rebuilds from the commit log those that a kill has lost.
- *
- * SYNC_FLUSH holds none. It would gain little beside the sync, and recovery can use an entry to
- * correct a corrupt record (S21). Thread: loop.
+ * rebuilds from the commit log those that a kill has lost. Thread: loop.
  */
 #ifndef SKYLARK_STORE_HELD_ENTRIES_H
 #define SKYLARK_STORE_HELD_ENTRIES_H
@@ -13,27 +10,29 @@
 #include "os/tasks.h"
 #include "store/queue/consume_queue.h"
 
-struct store;
-
 enum { ENTRY_HOLD_MS = 100, ENTRY_HOLD_BYTES = 32 << 10 };
 
 struct held_entries {
+    struct tasks *tasks;
     int64_t until_ms; /* mono_ms before which new entries are held */
     struct timer timer;
+    void (*write)(void *ctx);
+    void *ctx;
 };
 
-void held_entries_init(struct store *s);
+/* `write` must write all held entries, and stop `timer`. */
+void held_entries_init(struct held_entries *held, struct tasks *tasks, void (*write)(void *ctx),
+                       void *ctx);
 
-/* Returns whether the entries of this dispatch may be held. If not, it writes the held ones. */
-bool held_entries_begin(struct store *s);
+/* Returns whether the entries of this dispatch are held. If not, it writes the held ones. */
+bool held_entries_begin(struct held_entries *held, bool may_hold);
 
-/* Makes the entry visible in a store without a journal. The queue has nothing pending. */
+/* Ends a dispatch that has held entries. `bytes` counts all that are held. */
+void held_entries_schedule(struct held_entries *held, size_t bytes);
+
+/* These two are for a store without a journal. The first makes an entry visible in a queue that has
+ * nothing pending. What the second fails to write stays in the tails. */
 void held_entries_add(struct consume_queue *q, const struct queue_entry *entry);
-
-/* Ends a dispatch that held entries. */
-void held_entries_schedule(struct store *s);
-
-/* Writes all held entries. A failure sets `stuck` and stops writing. */
-void held_entries_write(struct store *s);
+err_t held_entries_write_tails(struct queue_files *files) MUST_CHECK;
 
 #endif

@@ -3,8 +3,8 @@
  *     |<- in the files ->|<- tail ->|<- pending ->|
  *     first            stored      end
  *
- * Tails last until a cycle of the queue journal (journal/journal.h), or in a store without one for a
- * moment (held_entries.h). Thread: loop.
+ * Tails last until a cycle of the queue journal (journal/journal.h), or in a store without one for
+ * a moment (held_entries.h). Thread: loop.
  */
 #ifndef SKYLARK_STORE_QUEUE_TAIL_H
 #define SKYLARK_STORE_QUEUE_TAIL_H

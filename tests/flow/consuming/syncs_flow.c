@@ -82,6 +82,7 @@ static void send_and_commit(struct flow *f, bool counts)
     sim_run_for(f->sim, 30);
 }
 
+/* In a failover group a new lock waits for the followers, but this one is only renewed. */
 static void pull_and_commit(struct flow *f, bool counts)
 {
     static const char lock[] = "{\"clientId\":\"c\",\"consumerGroup\":\"H\",\"mqSet\":"
@@ -108,9 +109,8 @@ static void pop_and_ack(struct flow *f, bool counts, struct pop_header h)
 }
 
 /* The first round creates the groups, the queues and the first snapshot. */
-TEST(syncs, no_frequent_request_waits_for_more_than_one)
+static void count_syncs(struct flow *f)
 {
-    struct flow *f = start();
     f->stays_warm = true;
     for (int counts = 0; counts < 2; counts++) {
         struct pop_header plain = pop_fields(f);
@@ -125,7 +125,20 @@ TEST(syncs, no_frequent_request_waits_for_more_than_one)
         EXPECT_SYNCS(f, counts, 1, send_to(f, 3, "TIMER_DELAY_SEC=3600"));
         sim_run_for(f->sim, 2 * SNAPSHOT_MS + 30);
     }
+}
+
+TEST(syncs, no_frequent_request_waits_for_more_than_one)
+{
+    struct flow *f = start();
+    count_syncs(f);
     flow_stop(f);
+}
+
+TEST(syncs, nor_on_the_leader_of_a_failover_group)
+{
+    struct replicas *replicas = replicas_found(start());
+    count_syncs(replicas->flow);
+    replicas_stop(replicas);
 }
 
 TEST(syncs, concurrent_ordered_pops_share_one)
