@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "store/compaction/compaction.h"
+#include "store/queue/queue_tail.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -46,7 +47,8 @@ static void put_entry(struct store *s, struct consume_queue *q, const struct wai
     if (journal_is_on(&s->journal) && may_use_tail(s, q)) {
         journal_add_entry(&s->journal, q, &e);
     } else if (!journal_is_on(&s->journal) && holds && q->file && !q->pending.n) {
-        held_entries_add(q, &e);
+        if (rarely(!q->tail.n)) consume_queue_mark_dirty(q, q->end);   /* for write_held_tails() */
+        queue_tail_add(q, &e);
     } else {
         consume_queue_put(q, &e);
         return;
@@ -88,6 +90,16 @@ static void write_entries(struct store *s)
     buf_clear(&s->touched);
 }
 
+static err_t write_held_tails(struct queue_files *files)
+{
+    LIST_EACH(&files->dirty, node) {
+        if (!files->tail_count) break;
+        err_t e = consume_queue_write_tail(LIST_OWNER(node, struct consume_queue, in_dirty));
+        if (e) return e;
+    }
+    return NULL;
+}
+
 void dispatch_write_held(void *store)
 {
     struct store *s = store;
@@ -96,7 +108,7 @@ void dispatch_write_held(void *store)
         journal_write(s);
         return;
     }
-    err_t e = s->stuck ? NULL : held_entries_write_tails(&s->queues.files);
+    err_t e = s->stuck ? NULL : write_held_tails(&s->queues.files);
     if (!e) return;
     s->stuck = true;
     store_stop_writing(s, STORE_FULL, err_in(e, "write consume queue entries"));

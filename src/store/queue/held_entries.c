@@ -1,7 +1,5 @@
 #include "store/queue/held_entries.h"
 
-#include "store/queue/queue_tail.h"
-
 static void write_due(void *ctx)
 {
     struct held_entries *held = ctx;
@@ -30,21 +28,4 @@ void held_entries_schedule(struct held_entries *held, size_t bytes)
         write_due(held);
     else if (bytes && !held->timer.armed)
         timer_start(held->tasks, &held->timer, held->until_ms - tasks_mono_ms(held->tasks));
-}
-
-/* The list of dirty queues is how held_entries_write_tails() finds the queue. */
-void held_entries_add(struct consume_queue *q, const struct queue_entry *entry)
-{
-    if (rarely(!q->tail.n)) consume_queue_mark_dirty(q, q->end);
-    queue_tail_add(q, entry);
-}
-
-err_t held_entries_write_tails(struct queue_files *files)
-{
-    LIST_EACH(&files->dirty, node) {
-        if (!files->tail_count) break;
-        err_t e = consume_queue_write_tail(LIST_OWNER(node, struct consume_queue, in_dirty));
-        if (e) return e;
-    }
-    return NULL;
 }

@@ -1,4 +1,4 @@
-/* held_entries.h: lets a busy store write the queue entries of many iterations together (S33).
+/* held_entries.h: decides when a busy store writes queue entries (S33).
  *
  * An entry that follows a quiet period is written at once. Entries that follow it closely are
  * visible from their queue's tail, and go to the queue files or the journal a little later. A start
@@ -8,7 +8,6 @@
 #define SKYLARK_STORE_HELD_ENTRIES_H
 
 #include "os/tasks.h"
-#include "store/queue/consume_queue.h"
 
 enum { ENTRY_HOLD_MS = 100, ENTRY_HOLD_BYTES = 32 << 10 };
 
@@ -29,10 +28,5 @@ bool held_entries_begin(struct held_entries *held, bool may_hold);
 
 /* Ends a dispatch that has held entries. `bytes` counts all that are held. */
 void held_entries_schedule(struct held_entries *held, size_t bytes);
-
-/* These two are for a store without a journal. The first makes an entry visible in a queue that has
- * nothing pending. What the second fails to write stays in the tails. */
-void held_entries_add(struct consume_queue *q, const struct queue_entry *entry);
-err_t held_entries_write_tails(struct queue_files *files) MUST_CHECK;
 
 #endif

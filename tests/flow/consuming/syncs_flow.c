@@ -3,6 +3,7 @@
 #include "flow/consuming/pop_kit.h"
 #include "flow/replication/failover_kit.h"
 
+#include "broker/replicated/state_log.h"
 #include "codec/handle/message_id.h"
 #include "meta/names.h"
 #include "os/saved_table.h"
@@ -137,6 +138,9 @@ TEST(syncs, no_frequent_request_waits_for_more_than_one)
 TEST(syncs, nor_on_the_leader_of_a_failover_group)
 {
     struct replicas *replicas = replicas_found(start());
+    struct broker *leader = replicas->flow->broker;
+    /* The tick replicates consumer offsets. No request waits for it, but its syncs would count. */
+    timer_stop(leader->tasks, &leader->state_log->tick);
     count_syncs(replicas->flow);
     replicas_stop(replicas);
 }
