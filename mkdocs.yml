@@ -12,7 +12,10 @@ nav:
   - Start:
       - Quick start: start/quick-start.md
       - Concepts: start/concepts.md
+      - Production tutorial: start/production-tutorial.md
+      - Glossary: start/glossary.md
       - Status: start/status.md
+      - 快速入门: start/quick-start.zh.md
   - How-to guides:
       - Overview: how-to/README.md
       - Normal and batch messages: how-to/normal.md
@@ -23,6 +26,8 @@ nav:
       - Transactions: how-to/transactions.md
       - Request-reply: how-to/request-reply.md
       - Lite topics: how-to/lite.md
+      - Priority messages: how-to/priority.md
+      - Compacted topics: how-to/compaction.md
       - Static topics: how-to/static-topics.md
       - Consumer types and scaling: how-to/consumers.md
       - Filtering: how-to/filtering.md
@@ -43,43 +48,52 @@ nav:
       - Patterns and templates: how-to/rule-patterns.md
       - Managing mirrors, rules and webhooks: how-to/bridges.md
   - Operate:
-      - Deploying: operate/deploying.md
-      - A secure cluster of three: operate/secure-cluster.md
-      - From one server to three: operate/one-to-three.md
-      - Kubernetes: operate/kubernetes.md
-      - Upgrades on Kubernetes: operate/kubernetes-upgrades.md
-      - Argo CD and Flux: operate/kubernetes-gitops.md
-      - Production checklist: operate/production.md
-      - Alerts: operate/alerts.md
-      - Retention: operate/retention.md
-      - Tiered storage: operate/tiered-storage.md
-      - Choosing a replication mode: operate/replication.md
-      - Failover groups: operate/failover.md
-      - Zones: operate/zones.md
-      - Backup and restore: operate/backup.md
-      - Restore a lost site: operate/lost-site.md
-      - Master and slave: operate/master-slave.md
-      - Under a RocketMQ controller: operate/controller-mode.md
-      - Cluster definitions: operate/cluster.md
-      - Definitions as a file: operate/definitions-file.md
-      - Security: operate/security.md
-      - TLS: operate/tls.md
-      - Quotas: operate/quotas.md
-      - Check a cluster: operate/doctor.md
-      - Members and their health: operate/members.md
-      - Connections: operate/connections.md
-      - Console: operate/console.md
-      - Scaling: operate/scaling.md
-      - Add, drain and resize: operate/resizing.md
-      - Object storage: operate/object-storage.md
-      - Clocks: operate/clocks.md
-      - Memory: operate/memory.md
-      - Limits that users share: operate/shared-limits.md
-      - Benchmarking: operate/bench.md
-      - Troubleshooting: operate/troubleshooting.md
-      - Diagnosing a consumer group: operate/group-diagnosis.md
-      - Migrating from RocketMQ: operate/migration.md
-      - Converting a RocksDB store: operate/rocksdb.md
+      - Install and upgrade:
+          - Deploying: operate/deploying.md
+          - Maintain a secure cluster: operate/secure-cluster.md
+          - From one server to three: operate/one-to-three.md
+          - Production checklist: operate/production.md
+          - Upgrading: operate/upgrading.md
+      - Kubernetes:
+          - Kubernetes: operate/kubernetes.md
+          - Upgrades on Kubernetes: operate/kubernetes-upgrades.md
+          - Argo CD and Flux: operate/kubernetes-gitops.md
+      - Replication:
+          - Choosing a replication mode: operate/replication.md
+          - Failover groups: operate/failover.md
+          - Zones: operate/zones.md
+          - Master and slave: operate/master-slave.md
+          - Under a RocketMQ controller: operate/controller-mode.md
+      - Clusters:
+          - Cluster definitions: operate/cluster.md
+          - Definitions as a file: operate/definitions-file.md
+          - Members and their health: operate/members.md
+          - Scaling: operate/scaling.md
+          - Add, drain and resize: operate/resizing.md
+      - Storage and backup:
+          - Retention: operate/retention.md
+          - Object storage: operate/object-storage.md
+          - Tiered storage: operate/tiered-storage.md
+          - Backup and restore: operate/backup.md
+          - Restore a lost site: operate/lost-site.md
+      - Security and limits:
+          - Security: operate/security.md
+          - TLS: operate/tls.md
+          - Quotas: operate/quotas.md
+          - Limits that users share: operate/shared-limits.md
+          - Memory: operate/memory.md
+          - Clocks: operate/clocks.md
+      - Monitor and diagnose:
+          - Alerts: operate/alerts.md
+          - Console: operate/console.md
+          - Check a cluster: operate/doctor.md
+          - Troubleshooting: operate/troubleshooting.md
+          - Diagnosing a consumer group: operate/group-diagnosis.md
+          - Connections: operate/connections.md
+          - Benchmarking: operate/bench.md
+      - Come from RocketMQ:
+          - Migrating from RocketMQ: operate/migration.md
+          - Converting a RocksDB store: operate/rocksdb.md
   - C and C++:
       - Tutorial: c/tutorial.md
       - Guide: c/guide.md
@@ -96,6 +110,22 @@ nav:
       - Compatibility: reference/compatibility.md
       - Platforms: reference/platforms.md
       - Performance: reference/performance.md
+      - Details and rare cases:
+          - Lost and repeated messages: reference/guarantees.md
+          - Consuming: reference/consuming.md
+          - Diagnosis: reference/diagnosis.md
+          - Mirrors and rules: reference/bridges.md
+          - Cluster installer: reference/cluster-init.md
+          - Helm chart: reference/kubernetes.md
+          - Failover and members: reference/failover.md
+          - Definitions: reference/definitions.md
+          - Resizes, drains and shards: reference/resizing.md
+          - Retention and clocks: reference/retention.md
+          - Object storage, tier and backup: reference/object-storage.md
+          - Security: reference/security.md
+          - Quotas, shares and memory: reference/quotas.md
+          - Mixed versions: reference/mixed-versions.md
+          - Migration: reference/migration.md
   - Internals:
       - Architecture: internals/architecture.md
       - Modules: internals/modules.md
