@@ -58,8 +58,8 @@ def where(result: section.Result) -> str:
 
 def render(results: list[section.Result]) -> str:
     """A section says so if it has failed, or has another program or machine than the first."""
-    first, minutes = results[0], sum(result.seconds for result in results) / 60
-    blocks = [f"`bench/all` measured these figures in {minutes:.0f} minutes {where(first)}."]
+    first = results[0]
+    blocks = [f"Unless a section says otherwise, `bench/all` measured it {where(first)}."]
     for result in results:
         blocks += [f"## {result.title}", *result.blocks]
         if any(result.origin[key] != first.origin[key] for key in ("program", "machine")):

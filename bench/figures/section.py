@@ -28,7 +28,7 @@ ORDER = """everyday async_flush message_types production cloud security loop_del
 TIMEOUT_S = 900
 SECCOMP_RET_ERRNO = 0x50000
 # The calls for memory and I/O that a container's default filter refuses.
-REFUSED_CALLS = """move_pages migrate_pages mbind get_mempolicy set_mempolicy process_madvise
+REFUSED_CALLS = """move_pages migrate_pages mbind get_mempolicy set_mempolicy
     userfaultfd io_uring_setup io_uring_enter io_uring_register""".split()
 
 

@@ -2,7 +2,6 @@
 
 import functools
 import json
-import os
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -19,7 +18,8 @@ REPLICAS, SENDERS, RATE, BACKLOG = 3, 64, 500, 1_000_000
 KINDS = {"plain": "Plain", "fifo": "FIFO over gRPC", "transaction": "Transactional"}
 # A FIFO consumer acknowledges one message of a queue at a time, which limits its rate.
 FIFO_RATE = 200
-WARM_UP_LIMIT_S = 50
+# Four JVMs compile on the same cores.
+WARM_UP_LIMITS_S = {"plain": 230, "fifo": 230, "transaction": 60}
 METHOD = f"""\
 Three replicas with `SYNC_FLUSH` acknowledge each send. Each sync takes {delays.SYNC_MS} ms longer,
 and each round trip {delays.ROUND_TRIP_MS} ms, also those of clients and of the separate proxy.
@@ -73,7 +73,7 @@ def measure_kind(run: Run, kind: str, sides: list[Server]) -> tuple[Row, list[Ro
     full = functools.partial(message_types.run_round, kind, run.size(1.5, 0.2))
     if kind == "fifo":  # Its consumers need several times as long as its senders.
         full = functools.partial(message_types.run_round, kind, run.size(0.5, 0.1))
-    rates = loads.compare(run, label, sides, full, WARM_UP_LIMIT_S)
+    rates = loads.compare(run, label, sides, full, WARM_UP_LIMITS_S[kind])
     rate = FIFO_RATE if kind == "fifo" else RATE
     paced = functools.partial(message_types.run_round, kind, run.size(5, 0.2), rate=rate)
     latencies = loads.alternate(run, sides, paced)
@@ -101,40 +101,33 @@ def measure_lone_send(run: Run, sides: list[Server]) -> str:
     )
 
 
-def write_backlog(run: Run, server: Server, topic: str) -> None:
-    """Pages that nobody has read are not mapped, so the kernel can drop them all."""
-    count = run.size(BACKLOG, 64_000)
-    loads.mqload(server, "produce", topic=topic, count=count, batch=32, window=4)
-    os.sync()
-    assert server.directory
-    for path in server.directory.glob("*/store/commitlog/*"):
-        with path.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    server.wait_until_idle()
-
-
-def measure_beside_backlog(server: Server, topic: str) -> loads.Sample:
+def measure_beside_backlog(server: Server, group: str) -> loads.Sample:
     """The paced load lasts as long as the other group reads."""
     options = ["--addr", server.address, "--topic", "plain", "--rate", RATE, "--seconds", 120]
     command = [str(word) for word in (brokers.mqload_program(), "e2e", "--json", *options)]
     with subprocess.Popen([*command, "--warmup", "0"], stdout=subprocess.PIPE) as paced:
-        reader = loads.mqload(server, "consume", topic=topic, group=topic, check="len")
+        reader = loads.mqload(server, "consume", topic="Backlog", group=group, check="len")
         paced.send_signal(signal.SIGUSR1)
         sample: loads.Sample = json.loads(paced.communicate()[0].splitlines()[-1])
     print(sample)
     if paced.returncode:
         raise RuntimeError("the paced load has failed")
+    if reader["server_read_mb"] < reader["msgs"] / 2000:
+        raise RuntimeError("less than half of the backlog came from the disk")
     return sample | {"read_per_s": reader["msgs_per_s"], "disk_mb": reader["server_read_mb"]}
 
 
 def measure_backlog(run: Run, server: Server) -> str:
     alone, beside = [], []
-    for topic in (f"Backlog{number}" for number in range(run.rounds)):
-        write_backlog(run, server, topic)
+    count = run.size(BACKLOG, 64_000)
+    loads.mqload(server, "produce", topic="Backlog", count=count, batch=32, window=4)
+    for group in (f"Backlog{number}" for number in range(run.rounds)):
+        loads.mqload(server, "evict", match="commitlog")
+        server.wait_until_idle()
         with delays.applied(run):
             seconds = run.size(3, 0.3)
             alone.append(loads.mqload(server, "e2e", topic="plain", rate=RATE, seconds=seconds))
-            beside.append(measure_beside_backlog(server, topic))
+            beside.append(measure_beside_backlog(server, group))
     found = loads.Comparison(alone=alone, beside=beside)
     read_per_s, disk_mb = (found.median("beside", key) or 0 for key in ("read_per_s", "disk_mb"))
     rows: list[Row] = []

@@ -24,11 +24,11 @@ a FIFO message out of order. Java runs broker and proxy in one process. Only FIF
 # A round of timers or retries takes twice as long as its sends.
 # Transactions come last, because Java goes on reading their half messages in the background.
 ROWS = {
-    "sql": ("SQL92 that matches 1 %", 50),
-    "groups": ("One topic with 100 groups (100 deliveries a message)", 40),
+    "sql": ("SQL92 that matches 1 %", 120),
+    "groups": ("One topic with 100 groups (100 deliveries a message)", 90),
     "timer": ("Timers of 1 s", 50),
     "retry": ("Retries: each message is sent back once, for 1 s", 50),
-    "fifo": ("FIFO over gRPC: 64 message groups, one acknowledgement a call", 90),
+    "fifo": ("FIFO over gRPC: 64 message groups, one acknowledgement a call", 150),
     "transaction": ("Transactions, of which 1 % are rolled back", 30),
 }
 QUEUES = 8

@@ -41,7 +41,8 @@ struct store_restore {
  * cluster-host. */
 static void note_entry(void *is_empty, const char *name)
 {
-    if (strcmp(name, "lost+found") != 0 && strcmp(name, "cluster-host") != 0) *(bool *)is_empty = false;
+    if (strcmp(name, "lost+found") != 0 && strcmp(name, "cluster-host") != 0)
+        *(bool *)is_empty = false;
 }
 
 static err_t expect_empty(struct fs *fs, const char *path)
