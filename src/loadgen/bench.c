@@ -174,6 +174,9 @@ static err_t run_and_report(struct run *r)
     if (r->first_failure)
         return err_in(r->first_failure,
             "%lld messages failed; first error", (long long)r->streams[STREAM_SENT].failed);
+    if (r->missing && r->options.mode == BENCH_CONSUME)
+        return err_new(ERR_REFUSED, "%lld messages of --count did not arrive; the topic may have fewer, or the consumer group has read them before",
+                       (long long)r->missing);
     return r->missing ? err_new(ERR_REFUSED, "%lld messages did not arrive", (long long)r->missing) : NULL;
 }
 

@@ -137,7 +137,8 @@ def measure_backlog(run: Run, server: Server) -> str:
     return (
         f"Another consumer group reads a backlog from Skylark's leader, "
         f"{tables.number(read_per_s)} messages a second, for which the broker reads "
-        f"{tables.number(disk_mb)} MB from the disk. Reads are not delayed.\n\n"
+        f"{tables.number(disk_mb)} MB from the disk. Reads are not delayed. "
+        "Java has stopped by then, and the generator is `mqload`.\n\n"
     ) + tables.table([f"p99 in ms at {RATE} a second", "Alone", "Beside it", "Ratio"], rows)
 
 

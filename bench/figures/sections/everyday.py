@@ -21,7 +21,8 @@ receive each message, which counts once. Its warm-up starts with 50,000 messages
 The other loads come from `mqload`, on 8 connections unless stated.
 A round of consuming reads {BACKLOG:,} messages {PASSES} times, with one pull in flight per
 queue. The empty sink answers at once and stores nothing, so it shows the cost of the sockets.
-Disk bytes are all that the block device writes, including the file system's journal."""
+Disk bytes are all that the block device writes, including the file system's journal. Each sync
+writes whole pages or more."""
 
 Results = dict[str, loads.Comparison]
 Row = list[tables.Cell]

@@ -93,7 +93,7 @@ def measure(run: Run) -> Iterator[str]:
     figures = {
         "Messages per CPU second of all processes": loads.PER_CPU,
         "Messages per second": "msgs_per_s",
-        "From send to consumer at that rate: p99, ms": "e2e_p99_ms",
+        "From send to consumer at that rate: p99, ms (lower is better)": "e2e_p99_ms",
         "Messages per pull": "msgs_per_pull",
     }
     rows = [
