@@ -4,6 +4,7 @@
 #include "base/config/properties_file.h"
 #include "store/backup.h"
 #include "store/replica.h"
+#include "store/tier.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -61,6 +62,7 @@ void restored_store_step(struct failover *node)
         node->follower.streaming &&
         epochs_at(&node->epochs, node->restored_end - 1).epoch == node->view.record.epoch;
     if (!follows_source && store_log_confirmed(node->store) <= node->restored_end) return;
+    if (follows_source) store_tier_follow_source(node->store);
     err_t e = restored_store_forget(node);
     if (e) node_failed(node, e);
 }

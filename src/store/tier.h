@@ -32,6 +32,9 @@ bool store_tier_position(const struct store *s, struct tier_position *out);
 /* Tells a replica its leader's position, also one of zeros. Call it with each change and each full
  * state, and once more in the iteration of a promotion. Older positions are ignored. */
 void store_tier_follow(struct store *s, struct tier_position position);
+/* Tells a restored replica that its leader is the store that it was restored from. The positions in
+ * its own log then count, even if that leader never sends another record. */
+void store_tier_follow_source(struct store *s);
 
 /* Keeps that manifest, all later ones, and their objects; zeros keep everything. With a key file,
  * nothing is deleted before the first call. */

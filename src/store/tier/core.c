@@ -377,8 +377,8 @@ static void follow_without_keys(struct store *s, struct tier_position position)
     s->tier->was_told = true;
 }
 
-/* A restored log still names the source's positions. Only a leader that has since sent records can
- * make the store return to that lineage. */
+/* A restored log still names the source's positions. Only a leader that has since sent records, or
+ * the source itself, can make the store return to that lineage. */
 static bool is_from_restored_log(const struct tier *t, struct tier_position position)
 {
     const struct store *s = t->store;
@@ -392,12 +392,23 @@ void store_tier_follow(struct store *s, struct tier_position position)
     if (s->closed || position.number < 0 || position.number > MANIFEST_NUMBER_MAX) return;
     if (!t || !t->objects) {
         follow_without_keys(s, position);
-    } else if (!t->has_claimed && !tier_follow_copy(t, position) &&
-               !is_from_restored_log(t, position)) {
+    } else if (t->has_claimed || tier_follow_copy(t, position)) {
+        return;
+    } else if (is_from_restored_log(t, position)) {
+        t->restored_position = position;
+    } else {
         t->told = position;
         t->was_told = true;
         tier_wake(t);
     }
+}
+
+void store_tier_follow_source(struct store *s)
+{
+    struct tier *t = s->tier;
+    if (!t || t->origin != ORIGIN_RESTORE) return;
+    t->opened_log_end = -1;
+    if (t->restored_position.lineage && !t->was_told) store_tier_follow(s, t->restored_position);
 }
 
 void store_tier_pin(struct store *s, struct tier_position position)

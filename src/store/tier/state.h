@@ -124,6 +124,7 @@ struct tier {
 
     struct tier_position told, pin;
     bool was_told, has_pin;
+    struct tier_position restored_position; /* The last one that only a restored log has named. */
     int64_t opened_log_end;
     int64_t epoch;
     bool has_lost_own_key;
