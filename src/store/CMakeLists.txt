@@ -57,7 +57,6 @@ room(store
     queue/consume_queue.c
     queue/deleted_topics.c
     queue/gap.c
-    queue/held_entries.c
     queue/lmq.c
     queue/mend.c
     queue/queue_ends.c
@@ -139,7 +138,6 @@ room(store
     log/send_files_test.c
     log/tail_test.c
     queue/batch_queue_test.c
-    queue/held_entries_test.c
     queue/lmq_test.c
     queue/mend_test.c
     queue/queue_ends_test.c

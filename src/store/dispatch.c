@@ -3,7 +3,6 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "store/compaction/compaction.h"
-#include "store/queue/queue_tail.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,7 +35,7 @@ static bool may_use_tail(const struct store *s, const struct consume_queue *q)
     return usually(q->first >= 0) || (!q->is_replacement && !deleted_topics_end(&s->deleted_topics, q->topic->name));
 }
 
-static void put_entry(struct store *s, struct consume_queue *q, const struct waiting_record *r, bool holds)
+static void put_entry(struct store *s, struct consume_queue *q, const struct waiting_record *r)
 {
     struct queue_entry e = {
         .log_offset = r->log_offset, .size = r->size, .count = r->count, .tag_hash = r->tag_hash, .queue_offset = r->queue_offset,
@@ -44,15 +43,11 @@ static void put_entry(struct store *s, struct consume_queue *q, const struct wai
     };
     q->tally.end++;
     q->tally.bytes += r->size;
-    if (journal_is_on(&s->journal) && may_use_tail(s, q)) {
-        journal_add_entry(&s->journal, q, &e);
-    } else if (!journal_is_on(&s->journal) && holds && q->file && !q->pending.n) {
-        if (rarely(!q->tail.n)) consume_queue_mark_dirty(q, q->end);   /* for write_held_tails() */
-        queue_tail_add(q, &e);
-    } else {
+    if (!journal_is_on(&s->journal) || !may_use_tail(s, q)) {
         consume_queue_put(q, &e);
         return;
     }
+    journal_add_entry(&s->journal, q, &e);
     s->unsynced_entry_bytes += queue_kind_entry_bytes(q->kind);
 }
 
@@ -63,14 +58,14 @@ static void touch(struct store *s, struct consume_queue *q)
     q->touched = true;
 }
 
-HOT_PATH static void collect_entries(struct store *s, int64_t upto, bool holds)
+HOT_PATH static void collect_entries(struct store *s, int64_t upto)
 {
     struct waiting_record *r;
     while ((r = fifo_front(&s->records)) && r->log_offset < upto) {
         struct consume_queue *q = r->queue;
         if (!q->deleted) {
             if (rarely(!q->touched)) touch(s, q);
-            put_entry(s, q, r, holds);
+            put_entry(s, q, r);
         }
         fifo_pop(&s->records, sizeof *r);
     }
@@ -88,30 +83,6 @@ static void write_entries(struct store *s)
         store_stop_writing(s, STORE_FULL, err_in(e, "write consume queue entries"));
     }
     buf_clear(&s->touched);
-}
-
-static err_t write_held_tails(struct queue_files *files)
-{
-    LIST_EACH(&files->dirty, node) {
-        if (!files->tail_count) break;
-        err_t e = consume_queue_write_tail(LIST_OWNER(node, struct consume_queue, in_dirty));
-        if (e) return e;
-    }
-    return NULL;
-}
-
-void dispatch_write_held(void *store)
-{
-    struct store *s = store;
-    timer_stop(s->tasks, &s->held.timer);
-    if (journal_is_on(&s->journal)) {
-        journal_write(s);
-        return;
-    }
-    err_t e = s->stuck ? NULL : write_held_tails(&s->queues.files);
-    if (!e) return;
-    s->stuck = true;
-    store_stop_writing(s, STORE_FULL, err_in(e, "write consume queue entries"));
 }
 
 static void tell_arrivals(struct store *s)
@@ -157,14 +128,11 @@ void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms)
 {
     if (upto <= s->visible) return;
     assert(!s->options.sync_flush || upto <= s->synced || upto <= s->async_end);   /* S1 */
-    /* SYNC_FLUSH would gain little beside its sync, and an entry lets recovery correct a corrupt record (S21). */
-    bool holds = held_entries_begin(&s->held, !s->options.sync_flush && !s->closed && !s->stuck);
-    collect_entries(s, upto, holds);
+    collect_entries(s, upto);
     write_entries(s);
     s->visible = upto;
     s->visible_ms = upto_ms;
-    if (!holds || s->journal.is_urgent) journal_write(s);
-    if (holds) held_entries_schedule(&s->held, journal_is_on(&s->journal) ? s->journal.block.n : s->queues.files.tail_bytes);
+    journal_write(s);
     if (s->index) index_advance(s->index, upto);
     if (s->compaction) compaction_note(s->compaction);
     dispatch_answer_upto(&s->appends, upto);
@@ -178,12 +146,7 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     if (!replication_defers_visibility(&s->replication)) dispatch_publish(s, upto, upto_ms);
 }
 
-static err_t unstick_queue(void *store, struct consume_queue *q)
-{
-    struct store *s = store;
-    if (q->pending.n) return write_queue(s, q, consume_queue_max(q));
-    return journal_is_on(&s->journal) ? NULL : consume_queue_write_tail(q);
-}
+static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q, consume_queue_max(q)) : NULL; }
 
 err_t dispatch_unstick(struct store *s)
 {

@@ -1,6 +1,5 @@
 /* fault_test.c - what fails, and when: no acknowledged message is lost, queue offsets are dense, nothing half is served. */
 #include "store/store_fixture.h"
-#include "store/queue/held_entries.h"
 
 #include "codec/stored/checkpoint.h"
 #include "codec/stored/record.h"
@@ -225,7 +224,6 @@ TEST(fault, queue_entries_that_find_no_room_follow_later)
     store_fixture_open(f);
     store_fixture_append(f, "T", 0, "first");
     fake_tasks_settle(&f->tasks);
-    fake_tasks_advance(&f->tasks, ENTRY_HOLD_MS);
     sim_fs_fail(f->disk, SIM_WRITE, 2, true, ERR_DISK_FULL);   /* the log, then the queue */
     store_fixture_append(f, "T", 0, "second");
     fake_tasks_turn(&f->tasks);

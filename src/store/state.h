@@ -13,7 +13,6 @@
 #include "store/index/index.h"
 #include "store/journal/journal.h"
 #include "store/keep.h"
-#include "store/queue/held_entries.h"
 #include "store/queue/mend.h"
 #include "store/queue/queues.h"
 #include "store/cleaning/holds.h"
@@ -209,7 +208,6 @@ struct store {
     struct timer answer_timer;   /* looks for answers that are overdue */
     struct timer retry_timer;    /* STORE_FULL: tries to write again */
     struct timer again_timer;    /* a turn was too long, the rest comes in the next */
-    struct held_entries held;
     struct log_sync log_sync;
     struct queue_sync queue_sync;
     struct resync resync;
@@ -256,8 +254,6 @@ void dispatch_answer_upto(struct fifo *waiting, int64_t upto);
 /* Answers whoever waits with a copy of e. Takes e. */
 void dispatch_fail_waiting(struct store *s, err_t e);
 void dispatch_answer_overdue(void *store);
-/* Writes the held entries (S33). A failure sets `stuck`, and stops writing. */
-void dispatch_write_held(void *store);
 /* Tries to write the entries that are stuck. */
 err_t dispatch_unstick(struct store *s) MUST_CHECK;
 

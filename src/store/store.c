@@ -109,7 +109,6 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     store_set_cold_read_divisor(s, options->cold_read_divisor);
     flush_init(s);
     journal_init(s);
-    held_entries_init(&s->held, tasks, dispatch_write_held, s);
     resync_init(s);
     mend_init(s);
     clean_init(s);
@@ -354,7 +353,6 @@ static void stop_timers(struct store *s)
     timer_stop(s->tasks, &s->answer_timer);
     timer_stop(s->tasks, &s->retry_timer);
     timer_stop(s->tasks, &s->again_timer);
-    timer_stop(s->tasks, &s->held.timer);
     clean_stop(s);
     timer_stop(s->tasks, &s->resync.timer);
 }

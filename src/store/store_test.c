@@ -1,6 +1,5 @@
 #include "store/queue/deleted_topics.h"
 #include "store/store_fixture.h"
-#include "store/queue/held_entries.h"
 
 #include "codec/stored/checkpoint.h"
 #include "codec/stored/record.h"
@@ -38,7 +37,6 @@ TEST(store, writes_a_turn_at_once_and_each_queue_at_once)
     store_fixture_append(f, "T", 0, "x");   /* so that the queue files are there */
     store_fixture_append(f, "T", 1, "x");
     fake_tasks_turn(&f->tasks);
-    fake_tasks_advance(&f->tasks, ENTRY_HOLD_MS);
     uint64_t before = sim_fs_calls(f->disk, SIM_WRITE);
     for (int i = 0; i < 50; i++) store_fixture_append(f, "T", i % 2, "body");
     fake_tasks_turn(&f->tasks);

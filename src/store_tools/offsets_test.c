@@ -3,7 +3,6 @@
 #include "store_tools/tools_fixture.h"
 
 #include "codec/stored/record.h"
-#include "store/queue/held_entries.h"
 
 #include <stdlib.h>
 
@@ -84,7 +83,6 @@ static void expire_some(struct scene *s)
 static void stop(struct scene *s, enum way way)
 {
     struct fs *fs = s->t->options.fs;
-    if (way == AFTER_AN_ASYNC_KILL) fake_tasks_advance(&s->f->tasks, ENTRY_HOLD_MS);
     if (way == AFTER_A_KILL || way == AFTER_AN_ASYNC_KILL) store_fixture_kill(s->f);
     else store_fixture_close(s->f);
     if (way == RESCAN) EXPECT_OK(fs_remove_tree(fs, "/store/consumequeue/Other/0"));

@@ -15,7 +15,6 @@ static struct buf *block_of(struct queue_journal *j)
 void journal_add_tag(struct queue_journal *j, enum journal_tag tag)
 {
     buf_put_be32(block_of(j), tag);
-    j->is_urgent = true;
 }
 
 static void add_name(struct queue_journal *j, enum journal_tag tag, const struct consume_queue *q)
@@ -137,7 +136,6 @@ static void write_block(struct queue_journal *j)
     }
     if (j->block.cap > KEPT_BYTES) buf_done(&j->block);
     buf_clear(&j->block);
-    j->is_urgent = false;
 }
 
 void journal_write(struct store *s)

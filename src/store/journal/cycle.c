@@ -253,8 +253,6 @@ void journal_advance(struct store *s)
 {
     if (!journal_is_on(&s->journal)) {
         if (usually(!should_turn_on(s))) return;
-        dispatch_write_held(s);
-        if (s->stuck) return;
         turn_on(s);
     } else if (is_cycle_due(s)) {
         begin_cycle(s, s->visible);
@@ -262,7 +260,7 @@ void journal_advance(struct store *s)
     }
     if (may_walk(s)) walk_on(s);
     if (rarely(should_shorten_tails(s))) shorten_tails(s);
-    if (s->journal.is_urgent) journal_write(s);
+    journal_write(s);
 }
 
 bool journal_has_work(const struct store *s)

@@ -36,7 +36,6 @@ struct queue_journal {
     uint32_t next_id;
     int64_t position;
     struct buf block;
-    bool is_urgent;      /* The block has more than entries, so it is not held. */
     struct list changed; /* Queues that the segment must name again. */
     bool is_new;         /* Its name and the end of the previous one are not synced. */
     bool has_warned;

@@ -144,7 +144,6 @@ TEST(journal, is_not_used_below_the_threshold)
     f->options.journal_queues = QUEUES + 1;
     store_fixture_open(f);
     send_rounds(f, 3);
-    fake_tasks_advance(&f->tasks, ENTRY_HOLD_MS);
     EXPECT_EQ(entries_in_first_file(f), 3);
     EXPECT(!exists(f, "/store/" QUEUE_JOURNAL));
     store_fixture_free(f);

@@ -337,7 +337,6 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
 {
     bool names[QUEUE_KINDS];
     struct queue_files *files = &s->queues.files;
-    assert(journal_is_on(&s->journal) || !files->tail_count);   /* S33 */
     q->folder = files->folder[QUEUE_OF_SINGLES];
     memcpy(names, files->names_gone, sizeof names);
     memset(files->names_gone, 0, sizeof files->names_gone);
@@ -439,7 +438,6 @@ static void start_queue_sync(struct store *s)
 static void queue_timer_fired(void *store)
 {
     struct store *s = store;
-    dispatch_write_held(s);   /* S33 */
     bool is_urgent = s->queues_in_doubt || journal_needs_sync_soon(s);
     if (may_sync_queues(s) && (is_urgent || is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms)))
         start_queue_sync(s);
@@ -570,7 +568,6 @@ err_t flush_all(struct store *s)
     if (e) return e;
     dispatch_upto(s, s->synced, s->last_ms);
     confirm_drain(s);
-    dispatch_write_held(s);
     e = dispatch_unstick(s);
     if (e) return e;
     if (s->index) index_catch_up(s->index);   /* before the checkpoint, which tells how far it is synced */

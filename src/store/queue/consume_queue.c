@@ -369,7 +369,7 @@ static size_t bytes_in_file(const struct consume_queue *q, int64_t entry, size_t
     return bytes < left ? bytes : left;
 }
 
-err_t consume_queue_write_tail(struct consume_queue *q)
+static err_t write_tail(struct consume_queue *q)
 {
     announce_change(q);
     while (q->tail.n) {
@@ -384,7 +384,7 @@ err_t consume_queue_write_tail(struct consume_queue *q)
 err_t consume_queue_write(struct consume_queue *q)
 {
     size_t done = 0;
-    err_t e = q->pending.n ? consume_queue_write_tail(q) : NULL;
+    err_t e = q->pending.n ? write_tail(q) : NULL;
     while (done < q->pending.n && !e) {
         size_t n = bytes_in_file(q, q->end, q->pending.n - done);
         e = write_in_file(q, q->end, q->pending.p + done, n);
@@ -809,7 +809,7 @@ err_t consume_queue_trim(struct consume_queue *q)
     char folder[PATH_BYTES], path[PATH_BYTES];
     struct buf starts = BUF_EMPTY;
     consume_queue_folder(q, folder);
-    err_t e = consume_queue_write_tail(q);
+    err_t e = write_tail(q);
     if (e) return e;
     e = fs_list(q->files->fs, folder, collect_file, &starts);
     size_t count = starts.n / sizeof(int64_t);

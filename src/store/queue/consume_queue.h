@@ -175,8 +175,6 @@ void consume_queue_mark_dirty(struct consume_queue *q, int64_t from);
 err_t consume_queue_skip_deleted_files(struct consume_queue *q) MUST_CHECK;
 /* Takes the queue out of the journal, the next sync and the sum of all queues. */
 void consume_queue_mark_deleted(struct consume_queue *q);
-/* Moves the tail to the files. What fails stays in the tail. */
-err_t consume_queue_write_tail(struct consume_queue *q) MUST_CHECK;
 /* Writes what is pending, after the tail: one write, or one for each file it reaches into. What fails stays pending. */
 err_t consume_queue_write(struct consume_queue *q) MUST_CHECK;
 /* Makes the files that are missing for the entries [from, to). */

@@ -3,8 +3,7 @@
  *     |<- in the files ->|<- tail ->|<- pending ->|
  *     first            stored      end
  *
- * Tails last until a cycle of the queue journal (journal/journal.h), or in a store without one for
- * a moment (held_entries.h). Thread: loop.
+ * Only a store with a queue journal has tails (journal/journal.h). Thread: loop.
  */
 #ifndef SKYLARK_STORE_QUEUE_TAIL_H
 #define SKYLARK_STORE_QUEUE_TAIL_H
