@@ -140,7 +140,7 @@ static bool check_layout(struct drain_tally *tally, struct slice name,
         }
     } else if (!layout_is_accepting(b, name)) {
         drain_tally_add(&tally->blockers, blocker,
-                        "its queues are changing; start the groups that are down");
+                        "wait while its queues change; if this lasts, check that all groups run");
         tally->is_cutting = true;
     }
     return part->write_queues > 0;

@@ -163,6 +163,20 @@ void handle_drain_broker_group(struct broker *b, struct call *call)
 
 /* --- removing --- */
 
+static err_t refuse_undrained(const char *name, bool is_draining)
+{
+    if (is_draining) {
+        return err_new(ERR_REFUSED,
+                       "%s is not drained yet; wait for its drain, which 'skylark admin broker "
+                       "drain %s' watches. Only if it is down for good, add --give-up all",
+                       name, name);
+    }
+    return err_new(ERR_REFUSED,
+                   "%s is not drained, so messages may be lost; run 'skylark admin broker "
+                   "drain %s' first, or add --give-up all",
+                   name, name);
+}
+
 /* A group that was only forgotten is listed again, so that the others clear its places away. */
 static err_t edit_remove(struct broker *b, void *ctx, struct member_record *record)
 {
@@ -172,10 +186,7 @@ static err_t edit_remove(struct broker *b, void *ctx, struct member_record *reco
     if (spec->state == DRAIN_REMOVED) return NULL;
     bool is_counted = request->was_counted && spec->started_ms == request->started_ms;
     if (spec->state != DRAIN_DRAINED && !is_counted && request->give_up != DRAIN_GIVE_UP_ALL) {
-        return err_new(ERR_REFUSED,
-                       "%s is not drained, so messages may be lost; run 'skylark admin broker "
-                       "drain %s' first, or add --give-up all",
-                       request->name, request->name);
+        return refuse_undrained(request->name, spec->state != DRAIN_ACTIVE);
     }
     spec->state = DRAIN_REMOVED;
     record->is_listed = true;
@@ -198,11 +209,12 @@ static void remove_if_allowed(void *ctx, err_t e, struct drain_tally *tally)
     const struct drain_report *report = &tally->report;
     if (!e && report->blockers.count &&
         (request->give_up <= 0 || request->give_up < report->messages)) {
-        e = err_new(ERR_REFUSED,
-                    "%s has %zu blocker%s, and %lld messages would be lost; 'skylark admin broker "
-                    "drain %s' lists them, and --give-up COUNT accepts the loss",
-                    request->name, report->blockers.count, report->blockers.count == 1 ? "" : "s",
-                    (long long)report->messages, request->name);
+        e = err_new(
+            ERR_REFUSED,
+            "%s has %zu blocker%s, and %lld messages would be lost; wait for its drain. "
+            "'skylark admin broker drain %s' lists them, and --give-up COUNT accepts the loss",
+            request->name, report->blockers.count, report->blockers.count == 1 ? "" : "s",
+            (long long)report->messages, request->name);
     }
     if (!e && request->give_up != DRAIN_GIVE_UP_ALL) e = check_is_backed_up(request->broker);
     if (e) {

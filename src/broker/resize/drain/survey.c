@@ -59,8 +59,9 @@ static void report_unknown(struct drain_tally *tally, struct slice topic)
 {
     struct drain_blocker blocker = {SLICE("unknown_groups"), topic, .count = 1,
                                     .is_automatic = true};
-    drain_tally_add(&tally->blockers, blocker,
-                    "its brokers must compare their consumer groups; start those that are down");
+    drain_tally_add(
+        &tally->blockers, blocker,
+        "wait while its brokers compare their consumer groups; if this lasts, check that all run");
     tally->surveys++;
 }
 
