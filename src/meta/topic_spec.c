@@ -131,7 +131,8 @@ static void drop_default(struct topic_spec *spec, struct broker_names members, s
 static const struct topic_part *find_common_part(const struct topic_spec *spec,
                                                  struct broker_names members)
 {
-    if (members.count < 2) return NULL;
+    /* A single member changes a default that exists, but does not create one. */
+    if (members.count < (spec->default_part ? 1 : 2)) return NULL;
     const struct topic_part *first = topic_spec_part(spec, members.items[0]);
     for (size_t i = 1; i < members.count; i++) {
         if (!topic_parts_are_equal(first, topic_spec_part(spec, members.items[i]))) return NULL;
