@@ -18,6 +18,7 @@ struct topic_reader {
     int64_t lineage, wanted_number, wanted_ms;
     struct catalog catalog;
     struct point_search search;
+    struct backup_point kept; /* The found point, while `search` has a later one. */
     struct download download; /* Its bucket is NULL once the reader is freed. */
     int64_t next[BACKUP_STREAMS];
     struct topic_reader_status status;
@@ -212,15 +213,20 @@ void topic_reader_seek_log(struct topic_reader *r, int64_t log_offset)
 
 /* --- the point --- */
 
-static void on_point_found(struct point_search *search, err_t e)
+static void rewind_point(struct topic_reader *r)
 {
-    struct topic_reader *r = LIST_OWNER(search, struct topic_reader, search);
-    const struct backup_point *point = &search->found;
+    const struct backup_point *point = &r->search.found;
     r->status = (struct topic_reader_status){point->number, point->time_ms};
     r->tier.position = point->tier;
     r->tier.log_end = r->input_offset = r->record_offset = point->log_start;
     for (enum backup_stream i = 0; i < BACKUP_STREAMS; i++)
         r->next[i] = point->streams[i].first;
+}
+
+static void on_point_found(struct point_search *search, err_t e)
+{
+    struct topic_reader *r = LIST_OWNER(search, struct topic_reader, search);
+    rewind_point(r);
     if (e || !read_stream(r, BACKUP_STATE, INT64_MAX)) r->host->done(r->ctx, e, SLICE(""));
 }
 
@@ -253,7 +259,11 @@ static void on_catalog(struct catalog *catalog, err_t e)
         .high = r->wanted_number ? r->wanted_number : chosen->newest.number,
         .time_ms = r->wanted_number ? INT64_MAX : r->wanted_ms,
     };
-    point_search_start(&r->search);
+    if (r->wanted_number > chosen->newest.number) {
+        on_point_found(&r->search, NULL);
+    } else {
+        point_search_start(&r->search);
+    }
 }
 
 void topic_reader_find(struct topic_reader *r, int64_t number, int64_t time_ms)
@@ -265,6 +275,34 @@ void topic_reader_find(struct topic_reader *r, int64_t number, int64_t time_ms)
     catalog_done(&r->catalog);
     backup_lineage_prefix(r->group, r->lineage, prefix);
     catalog_load(&r->catalog, r->download.bucket, r->lineage ? prefix : r->group);
+}
+
+void topic_reader_peek(struct topic_reader *r, int64_t number)
+{
+    if (!r->kept.number) backup_point_copy(&r->kept, &r->search.found);
+    topic_reader_find(r, number, 0);
+}
+
+/* A writer that does not continue the log uploads all of it again, as new objects. */
+int64_t topic_reader_extend(struct topic_reader *r)
+{
+    const struct backup_point *later = &r->search.found;
+    struct backup_range *log = &r->kept.streams[BACKUP_LOG];
+    int64_t first = later->streams[BACKUP_LOG].first, end = r->kept.log_end;
+    bool is_continued = first < log->end || (first == log->end && later->log_start == end);
+    if (!is_continued || later->log_end < end) return -1;
+    log->end = later->streams[BACKUP_LOG].end;
+    r->kept.log_end = later->log_end;
+    buf_clear(&r->kept.runs);
+    buf_put_slice(&r->kept.runs, buf_slice(&later->runs));
+    return end;
+}
+
+void topic_reader_end_peek(struct topic_reader *r)
+{
+    backup_point_copy(&r->search.found, &r->kept);
+    backup_point_done(&r->kept);
+    rewind_point(r);
 }
 
 struct topic_reader_status topic_reader_status(const struct topic_reader *r)
@@ -295,6 +333,7 @@ void topic_reader_free(struct topic_reader *r)
     r->download.bucket = NULL;
     if (r->decode) return;
     download_done(&r->download);
+    backup_point_done(&r->kept);
     backup_point_done(&r->search.found);
     catalog_done(&r->catalog);
     tier_extract_done(&r->tier);

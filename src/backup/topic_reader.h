@@ -35,6 +35,13 @@ void topic_reader_free(struct topic_reader *r);
 
 /* Finds the point with this number, or with 0 the last one up to the time, and reads its state. */
 void topic_reader_find(struct topic_reader *r, int64_t number, int64_t time_ms);
+/* After a search has found a point, reads the state of a later one, which the status then shows. */
+void topic_reader_peek(struct topic_reader *r, int64_t number);
+/* Appends that later point's log to the found point's, and returns the offset at which it joins.
+ * Returns -1 if it does not continue that log. */
+int64_t topic_reader_extend(struct topic_reader *r);
+/* Returns to the found point. Call it before the first portion. */
+void topic_reader_end_peek(struct topic_reader *r);
 /* Names the topics to read from the tier, in order, before a pass. They stay until `released`. */
 void topic_reader_set_tiered(struct topic_reader *r, const struct slice *topics, size_t count);
 /* Starts to read the next portion, which may be empty. Returns false at the end. */

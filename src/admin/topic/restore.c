@@ -6,6 +6,9 @@
 #include <inttypes.h>
 
 enum { POLL_MS = 200, TIMEOUT_MS = 15000, DELETION_SPREAD_MS = 10000 };
+enum { NAME_STEM_BYTES_MAX = 110 }; /* Leaves space for the suffix and a number. */
+
+#define NAME_SUFFIX "-restored"
 
 /* One broker group's share of the topic. */
 struct share {
@@ -21,7 +24,9 @@ struct restore {
     int32_t marked_step; /* RESTORE_NONE until the topic is closed. */
     bool is_resumed;
     bool target_existed;
-    int64_t deleted_ms; /* When the cluster last deleted the topic, or 0. */
+    int64_t deleted_ms;          /* When the cluster last deleted the topic, or 0. */
+    struct slice refused_target; /* While `request.target` is a name to suggest instead. */
+    int names_tried;
     job_phase *next;
 };
 
@@ -251,6 +256,16 @@ static void report_notes(struct job *job)
     }
     if (job->bad)
         row_text(notes, SLICE("The missing messages were already lost or corrupt at that point."));
+    for (size_t i = 0; i < r->count; i++) {
+        if (!r->shares[i].report.lacks_end) continue;
+        job->bad = true;
+        row_text(notes,
+                 job_text(job,
+                          "%.*s may lack messages that were sent between pointTime and the "
+                          "deletion. If 'skylark admin backup status' shows a lag, repeat this "
+                          "command when it has caught up, and run the one that it then suggests.",
+                          SLICE_ARG(r->shares[i].report.broker)));
+    }
     if (last_deletion_ms(r))
         row_text(notes, job_text(job,
                                  "An earlier topic of this name was left out; --time %" PRId64
@@ -348,22 +363,58 @@ static bool target_has_messages(const struct restore *r)
     return false;
 }
 
-static void refuse_target(struct job *job)
+static void fail_with_suggestion(struct job *job)
 {
     const struct restore *r = job->state;
     const struct topic_restore_request *q = &r->request;
     struct buf more = BUF_EMPTY;
-    int64_t time_ms = q->time_ms || !slice_eq(q->topic, q->target) ? q->time_ms : r->deleted_ms - 1;
+    int64_t time_ms =
+        q->time_ms || !slice_eq(q->topic, r->refused_target) ? q->time_ms : r->deleted_ms - 1;
     if (time_ms > 0) buf_printf(&more, " --time %" PRId64, time_ms);
     if (q->from_broker.n) buf_printf(&more, " --from-broker %.*s", SLICE_ARG(q->from_broker));
     if (q->lineage.n) buf_printf(&more, " --lineage %.*s", SLICE_ARG(q->lineage));
-    buf_printf(&more, " --as %.*s-restored", SLICE_ARG(q->target));
-    err_t e = err_new(ERR_EXISTS,
-                      "topic %.*s has messages, and a restore never mixes them; run 'skylark admin "
-                      "topic restore %.*s%.*s'",
-                      SLICE_ARG(q->target), SLICE_ARG(q->topic), SLICE_ARG(buf_slice(&more)));
+    buf_printf(&more, " --as %.*s", SLICE_ARG(q->target));
+    err_t e =
+        err_new(ERR_EXISTS,
+                "topic %.*s has messages, and a restore never mixes them; run 'skylark admin "
+                "topic restore %.*s%.*s'",
+                SLICE_ARG(r->refused_target), SLICE_ARG(q->topic), SLICE_ARG(buf_slice(&more)));
     buf_done(&more);
     job_fail(job, e);
+}
+
+static void try_next_name(struct job *job);
+
+static void on_name_surveyed(struct job *job)
+{
+    const struct restore *r = job->state;
+    for (size_t i = 0; i < r->count; i++) {
+        if (!r->shares[i].report.target) continue;
+        try_next_name(job);
+        return;
+    }
+    fail_with_suggestion(job);
+}
+
+static void try_next_name(struct job *job)
+{
+    struct restore *r = job->state;
+    struct slice stem = r->refused_target;
+    const uint8_t *suffix = memmem(stem.p, stem.n, NAME_SUFFIX, strlen(NAME_SUFFIX));
+    if (suffix) stem.n = (size_t)(suffix - stem.p);
+    if (stem.n > NAME_STEM_BYTES_MAX) stem.n = NAME_STEM_BYTES_MAX;
+    struct slice number = ++r->names_tried > 1 ? job_text(job, "-%d", r->names_tried) : SLICE("");
+    r->request.target =
+        job_text(job, "%.*s" NAME_SUFFIX "%.*s", SLICE_ARG(stem), SLICE_ARG(number));
+    run_step(job, RESTORE_NONE, on_name_surveyed);
+}
+
+static void refuse_target(struct job *job)
+{
+    struct restore *r = job->state;
+    r->refused_target = r->request.target;
+    r->marked_step = RESTORE_NONE;
+    try_next_name(job);
 }
 
 static void on_reopened(struct job *job)
@@ -442,6 +493,18 @@ static err_t check_points(const struct restore *r)
     return NULL;
 }
 
+/* Returns the --time that chooses the planned state again. */
+static int64_t planned_time_ms(const struct restore *r)
+{
+    int64_t point_ms = 0, ended_ms = INT64_MAX;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct topic_restore_report *report = &r->shares[i].report;
+        if (report->point_ms > point_ms) point_ms = report->point_ms;
+        if (report->ended_ms && report->ended_ms < ended_ms) ended_ms = report->ended_ms;
+    }
+    return ended_ms < INT64_MAX && ended_ms > point_ms ? ended_ms - 1 : point_ms;
+}
+
 static void on_planned(struct job *job)
 {
     struct restore *r = job->state;
@@ -452,12 +515,8 @@ static void on_planned(struct job *job)
                     r->request.time_ms  ? " at that time"
                     : r->target_existed ? " from before a deletion; choose a point with --time"
                                         : "");
-    int64_t time_ms = 0;
-    for (size_t i = 0; i < r->count; i++) {
-        if (r->shares[i].report.point_ms > time_ms) time_ms = r->shares[i].report.point_ms;
-    }
     for (size_t i = 0; !e && i < r->count; i++)
-        e = check_storage(&r->shares[i].report, time_ms);
+        e = check_storage(&r->shares[i].report, planned_time_ms(r));
     if (e) {
         job_fail(job, e);
         return;

@@ -203,6 +203,8 @@ err_t restore_copy_offsets(struct topic_restore *r)
         const struct restored_queue *q = &s->queues[i];
         err_t e = writes ? check_queue_end(r, i, q->target_next) : NULL;
         if (e) return e;
+        /* The run that filled the queues may not have read up to the deletion (TR4). */
+        r->report.lacks_end |= !writes && q->found_end < q->target_next;
         if (q->target_next && !is_compacted) r->report.missing += q->source_end - q->source_next;
     }
     /* Running consumers may have committed offsets of the deleted topic. */

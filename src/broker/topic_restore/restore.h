@@ -30,6 +30,8 @@ struct topic_restore {
     struct restore_source source;
     struct slice records; /* The rest of the reader's portion. */
     bool is_scanned;      /* The first pass over the point is complete. */
+    int64_t later_point;  /* The one that is searched for the topic's deletion; else 0. */
+    int64_t wait_end_ms;  /* Monotonic: the end of the wait for that point. */
     size_t run_count;
     struct saver_waiter saved;
     struct store_fetch fetch;

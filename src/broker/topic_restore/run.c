@@ -2,6 +2,7 @@
 #include "broker/topic_restore/restore.h"
 
 #include "broker/backup/backup.h"
+#include "broker/breaks/breaks.h"
 #include "broker/intake/intake.h"
 #include "codec/stored/copy_place.h"
 #include "codec/stored/record.h"
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 
 enum { TURN_RECORDS = 1024, TURN_BYTES = 1 << 20, POLL_MS = 20 };
+enum { LATER_POINTS_MAX = 3, POINT_WAIT_MS = 5 * BACKUP_INTERVAL_MS, POINT_POLL_MS = 500 };
 
 static void free_if_unused(struct topic_restore *r)
 {
@@ -121,6 +123,7 @@ static err_t end_pass(struct topic_restore *r)
     restore_source_settle(&r->source);
     r->report.dead_letters = r->source.dead_letters;
     r->report.given_up = r->source.given_up;
+    r->report.lacks_end |= r->source.lacks_end;
     return restore_copy_offsets(r);
 }
 
@@ -241,6 +244,77 @@ void topic_restore_advance(struct topic_restore *r, const struct topic_restore_r
     timer_start(r->broker->tasks, &r->timer, 0);
 }
 
+/* --- the point, and the log up to the deletion (invariant TR4) --- */
+
+static bool is_after_point(const struct topic_restore *r, int64_t deleted_ms)
+{
+    return deleted_ms && deleted_ms != r->source.deleted_ms;
+}
+
+/* The groups delete a topic at slightly different times, and all get the same --time. */
+static bool is_wanted_end(const struct topic_restore *r, int64_t deleted_ms)
+{
+    return is_after_point(r, deleted_ms) &&
+           (!r->request.time_ms || r->request.time_ms >= deleted_ms - BACKUP_INTERVAL_MS);
+}
+
+static int64_t own_deletion_ms(const struct topic_restore *r)
+{
+    return r->request.from_broker.n ? 0 : breaks_deleted_ms(r->broker, r->request.topic);
+}
+
+static void extend_to_deletion(struct topic_restore *r)
+{
+    int64_t log_end = topic_reader_extend(r->reader);
+    r->report.lacks_end = log_end < 0;
+    if (log_end < 0) return;
+    restore_source_extend(&r->source, log_end);
+    r->report.ended_ms = r->source.later_deleted_ms;
+}
+
+static err_t read_later_point(struct topic_restore *r);
+
+static err_t judge_later_point(struct topic_restore *r)
+{
+    struct tasks *tasks = r->broker->tasks;
+    bool exists = topic_reader_status(r->reader).point;
+    bool is_expected = r->report.is_deleted || is_wanted_end(r, own_deletion_ms(r));
+    if (is_after_point(r, r->source.later_deleted_ms)) {
+        if (is_wanted_end(r, r->source.later_deleted_ms)) extend_to_deletion(r);
+    } else if (exists && r->later_point - r->report.point < LATER_POINTS_MAX) {
+        r->later_point++;
+        return read_later_point(r);
+    } else if (!exists && is_expected && tasks_mono_ms(tasks) < r->wait_end_ms) {
+        r->phase = read_later_point;
+        timer_start(tasks, &r->timer, POINT_POLL_MS);
+        return NULL;
+    } else {
+        r->report.lacks_end = is_expected;
+    }
+    topic_reader_end_peek(r->reader);
+    r->phase = NULL;
+    return NULL;
+}
+
+static err_t read_later_point(struct topic_restore *r)
+{
+    r->phase = judge_later_point;
+    r->is_reading = true;
+    topic_reader_peek(r->reader, r->later_point);
+    return NULL;
+}
+
+static err_t search_deletion(struct topic_restore *r)
+{
+    bool may_be_deleted =
+        r->report.is_deleted || r->request.from_broker.n || is_after_point(r, own_deletion_ms(r));
+    r->phase = NULL;
+    if (!r->source.config || !may_be_deleted) return NULL;
+    r->later_point = r->report.point + 1;
+    r->wait_end_ms = tasks_mono_ms(r->broker->tasks) + POINT_WAIT_MS;
+    return read_later_point(r);
+}
+
 static void search_point(struct topic_restore *r, int64_t time_ms)
 {
     r->is_reading = true;
@@ -276,15 +350,16 @@ static err_t judge_point(struct topic_restore *r)
         .is_deleted = r->report.is_deleted,
         .deleted_ms = deleted_ms,
     };
-    r->phase = NULL;
-    return NULL;
+    return search_deletion(r);
 }
 
 /* --- the reader's host --- */
 
 static err_t read_state(void *ctx, const struct backup_files *files)
 {
-    return restore_source_load(&((struct topic_restore *)ctx)->source, files);
+    struct topic_restore *r = ctx;
+    return r->later_point ? restore_source_peek(&r->source, files)
+                          : restore_source_load(&r->source, files);
 }
 
 static bool selects(void *ctx, const struct message *m)

@@ -1,7 +1,9 @@
 #include "broker/topic_restore/source.h"
 
+#include "base/clamped.h"
 #include "broker/breaks/table.h"
 #include "broker/delay/timed_move.h"
+#include "broker/mirrors/mark.h"
 #include "broker/pop/replay.h"
 #include "broker/topic_restore/lite_offsets.h"
 #include "broker/transaction/transaction.h"
@@ -152,15 +154,17 @@ static void read_level(struct restore_source *s, struct slice key, struct json *
         s->level_offsets[level - 1] = offset;
 }
 
-static err_t read_deletion(struct restore_source *s, struct slice text)
+static err_t read_deletion(const struct backup_files *files, struct slice topic, int64_t *out_ms,
+                           int64_t *out_offset)
 {
+    struct slice text = table_text(files, TABLE_BREAKS);
     struct break_table table;
     break_table_init(&table);
     err_t e = text.n ? break_table_decode(&table, text) : NULL;
-    const struct topic_break *oldest = map_get(&table.topics, s->topic);
+    const struct topic_break *oldest = map_get(&table.topics, topic);
     if (oldest && oldest->kind == BREAK_DELETION) {
-        s->deleted_ms = oldest->at_ms;
-        s->deleted_offset = oldest->log_offset;
+        *out_ms = oldest->at_ms;
+        *out_offset = oldest->log_offset;
     }
     break_table_done(&table);
     return e;
@@ -214,7 +218,7 @@ err_t restore_source_load(struct restore_source *s, const struct backup_files *f
     struct slice leases = table_text(files, TABLE_POP);
     restore_source_done(s);
     *s = (struct restore_source){s->topic, s->revive_topic, ARENA_EMPTY, .waiting_from = INT64_MAX};
-    err_t e = read_deletion(s, table_text(files, TABLE_BREAKS));
+    err_t e = read_deletion(files, s->topic, &s->deleted_ms, &s->deleted_offset);
     if (!e) e = read_rows(s, table_text(files, TABLE_TOPICS), "topicConfigTable", read_topic);
     if (e || !s->config) return e;
     if (table_text(files, TABLE_TIMER).n)
@@ -230,6 +234,21 @@ err_t restore_source_load(struct restore_source *s, const struct backup_files *f
                              &(struct topic_visitor){add_queue, add_deletion, s}, &s->delay_levels);
     buf_put(&s->tiered, &s->topic, sizeof s->topic);
     return e;
+}
+
+err_t restore_source_peek(struct restore_source *s, const struct backup_files *files)
+{
+    return read_deletion(files, s->topic, &s->later_deleted_ms, &s->later_deleted_offset);
+}
+
+void restore_source_extend(struct restore_source *s, int64_t log_end)
+{
+    const struct topic_config *c = s->config;
+    int32_t count = c->read_queues > c->write_queues ? c->read_queues : c->write_queues;
+    if (count > s->queue_count) add_queue(s, s->topic, count - 1, 0);
+    s->is_extended = true;
+    s->extension_start = log_end;
+    s->extension_end = s->later_deleted_offset > log_end ? s->later_deleted_offset : log_end;
 }
 
 void restore_source_done(struct restore_source *s)
@@ -368,8 +387,30 @@ bool restore_is_for_topic(const struct message *m, struct slice topic)
            restore_failed_group(m, topic).n;
 }
 
+static bool is_after_deletion(const struct restore_source *s, const struct message *m)
+{
+    return s->is_extended && m->log_offset >= s->extension_end;
+}
+
+/* A queue that starts again shows a further deletion, which no point has recorded. */
+static void extend_queue(struct restore_source *s, const struct message *m)
+{
+    if (!s->is_extended || m->log_offset < s->extension_start || is_after_deletion(s, m)) return;
+    if (!slice_eq(m->topic, s->topic) || m->sys_flag & SYS_FLAG_TRANSACTION_PREPARED) return;
+    if (m->queue_id < 0 || m->queue_id >= s->queue_count) {
+        s->lacks_end = true;
+    } else if (m->queue_offset < s->queues[m->queue_id].source_end) {
+        s->lacks_end = true;
+        s->extension_end = m->log_offset;
+    } else {
+        s->queues[m->queue_id].source_end = clamped_plus(m->queue_offset, record_offset_count(m));
+    }
+}
+
 bool restore_source_scan(struct restore_source *s, const struct message *m)
 {
+    extend_queue(s, m);
+    if (is_after_deletion(s, m)) return false;
     if (m->log_offset >= s->leases_offset &&
         pop_replay_record(&s->leases, s->revive_topic, SLICE(""), m))
         return false;
@@ -416,6 +457,7 @@ void restore_source_settle(struct restore_source *s)
 
 bool restore_source_is_waiting(struct restore_source *s, const struct message *m)
 {
+    if (is_after_deletion(s, m)) return false;
     if (is_of_earlier_topic(s, m) || !restore_is_for_topic(m, s->topic)) return false;
     if (copy_place_of(copy_destination(m), s->topic) == COPY_DEAD) return false;
     if (copy_place_of(m->topic, s->topic) == COPY_RETRY) {

@@ -41,12 +41,20 @@ struct restore_source {
     struct map delayed, recalls; /* int64_t: the newest record's log offset; timer_order(). */
     struct map halves; /* An open transaction's first queue offset -> its key in `delayed`. */
     int64_t dead_letters, given_up;
+    int64_t later_deleted_ms, later_deleted_offset; /* The last deletion in a later point. */
+    int64_t extension_start, extension_end;         /* The log beyond the point (TR4). */
+    bool is_extended;
+    bool lacks_end; /* The extension has messages that do not fit the point's queues. */
     bool has_too_many_waiting;
     int64_t waiting_from; /* No waiting message precedes this log offset; INT64_MAX: none. */
 };
 
 /* Replaces all by a point's state. Errors: BODY, CORRUPT, REFUSED. */
 err_t restore_source_load(struct restore_source *s, const struct backup_files *files) MUST_CHECK;
+/* Reads only the last deletion from a later point's state. Errors: CORRUPT. */
+err_t restore_source_peek(struct restore_source *s, const struct backup_files *files) MUST_CHECK;
+/* Lets the records from the end of the point's log up to that deletion count too. */
+void restore_source_extend(struct restore_source *s, int64_t log_end);
 /* Takes note of the point's next record. Returns whether it is a message in the topic's queues. */
 bool restore_source_scan(struct restore_source *s, const struct message *m);
 /* After the last record, moves each group back to its first unacknowledged message. */

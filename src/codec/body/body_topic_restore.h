@@ -36,6 +36,8 @@ struct topic_restore_report {
     int64_t point, point_ms;
     bool is_deleted;    /* The search has gone back to before a deletion. */
     int64_t deleted_ms; /* When an earlier topic of this name was deleted. */
+    int64_t ended_ms;   /* The deletion up to which the log is read beyond the point. */
+    bool lacks_end;     /* Messages between the point and the deletion may be missing. */
     int64_t messages, missing, offsets, waiting;
     int64_t dead_letters, given_up, live_retries, light_entries; /* These are left out. */
     bool may_repeat; /* The log no longer shows which waiting messages an earlier run stored. */

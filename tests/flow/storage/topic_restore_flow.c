@@ -475,6 +475,75 @@ TEST(topic_restore, fills_an_empty_target_and_leaves_one_with_messages_open)
     expect_range(t, 0, "T", 7, 9);
     team_admin(t, line, ADMIN_FINE, "");
     expect_range(t, 1, "T-restored", 3, 5);
+    team_admin(t, "topic restore T", ADMIN_FAILED, "--as T-restored-2'");
+    team_admin(t, line, ADMIN_FAILED, "--as T-restored-2'");
+    stop(t);
+}
+
+TEST(topic_restore, reads_the_log_beyond_the_point_up_to_the_deletion)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        struct team *t = start(2, variant & 1);
+        char line[128];
+        send_range(t, 0, "T", 0, 20, "");
+        sim_run_for(t->world->sim, POINT_MS);
+        long long earlier_ms = tasks_wall_ms(rpc_tasks(t->world->brokers[0].loop)) - 3000;
+        send_range(t, 0, "T", 20, 50, "");
+        send_range(t, 0, "T", 50, 51, "TIMER_DELAY_SEC\00160");
+        send_range(t, 1, "T", 0, 2, "");
+        team_admin(t, "topic delete T --yes", ADMIN_FINE, "");
+        world_topic(t->world, "T", 1, "");
+        send_range(t, 1, "T", 100, 105, "");
+        if (variant & 2) sim_run_for(t->world->sim, POINT_MS);
+        team_admin(t, "topic restore T", ADMIN_FAILED, "has messages");
+        EXPECT_EQ(sscanf(strstr(t->output, "'skylark"), "'skylark admin %127[^']", line), 1);
+        team_admin(t, line, ADMIN_FINE, " 50 1 0 0");
+        snprintf(line, sizeof line, "topic restore T --as U --time %lld", earlier_ms);
+        team_admin(t, line, ADMIN_FINE, " 20 0 0 0");
+        sim_run_for(t->world->sim, 60000);
+        expect_range(t, 0, "T-restored", 0, 51);
+        expect_range(t, 1, "T-restored", 0, 2);
+        stop(t);
+    }
+}
+
+static bool refuse_uploads(void *ctx, const struct object_call *call)
+{
+    (void)ctx;
+    return call->method != OBJECT_PUT;
+}
+
+TEST(topic_restore, says_so_until_the_backup_has_reached_the_deletion)
+{
+    struct team *t = start(1, false);
+    send_range(t, 0, "T", 0, 20, "");
+    sim_run_for(t->world->sim, POINT_MS);
+    bucket.admits = refuse_uploads;
+    send_range(t, 0, "T", 20, 25, "");
+    team_admin(t, "topic delete T --yes", ADMIN_FINE, "");
+    team_admin(t, "topic restore T", ADMIN_FAILED, "may lack messages");
+    expect_range(t, 0, "T", 0, 20);
+    team_admin(t, "topic restore T", ADMIN_FAILED, "has messages");
+    bucket.admits = NULL;
+    sim_run_for(t->world->sim, 60000);
+    char line[128];
+    EXPECT_EQ(sscanf(strstr(t->output, "'skylark"), "'skylark admin %127[^']", line), 1);
+    team_admin(t, line, ADMIN_FINE, "");
+    expect_range(t, 0, "T-restored", 0, 25);
+    stop(t);
+}
+
+TEST(topic_restore, says_so_if_the_last_messages_do_not_fit_the_point)
+{
+    struct team *t = start(1, false);
+    sim_run_for(t->world->sim, POINT_MS + 300); /* Both deletions precede the next point. */
+    for (int i = 0; i < 2; i++) {
+        if (i) team_admin(t, "topic create T --queues 1", ADMIN_FINE, "");
+        send_range(t, 0, "T", 10 * i, 12 * i + 2, "");
+        team_admin(t, "topic delete T --yes", ADMIN_FINE, "");
+    }
+    team_admin(t, "topic restore T", ADMIN_FAILED, "may lack messages");
+    expect_range(t, 0, "T", 0, 2);
     stop(t);
 }
 
@@ -509,6 +578,23 @@ static void restore_with(struct team *t, const char *text, void (*action)(struct
     t->meanwhile = watch_report;
     team_admin(t, "topic restore T", status, "");
     EXPECT(!awaited_text);
+}
+
+TEST(topic_restore, reads_up_to_the_deletion_again_after_an_interruption)
+{
+    for (int step = 2; step <= 3; step++) {
+        struct team *t = start(1, false);
+        sim_run_for(t->world->sim, POINT_MS);
+        send_range(t, 0, "T", 0, 5, "");
+        send_range(t, 0, "T", 5, 6, "TIMER_DELAY_SEC\00160");
+        team_admin(t, "topic delete T --yes", ADMIN_FINE, "");
+        restore_with(t, step == 2 ? "\"messages\":5" : "\"waiting\":1", restart_now, ADMIN_FAILED);
+        sim_run_for(t->world->sim, POINT_MS);
+        team_admin(t, "topic restore T", ADMIN_FINE, " 5 1 0 0");
+        sim_run_for(t->world->sim, 60000);
+        expect_range(t, 0, "T", 0, 6);
+        stop(t);
+    }
 }
 
 TEST(topic_restore, repeats_no_timer_after_a_pause_in_which_the_log_would_move_to_the_tier)
