@@ -254,7 +254,9 @@ static void describe_backlog(const struct scale_topic *t, struct buf *out)
 
 static void describe_limit(const struct scale *s, const struct scale_topic *t, struct buf *out)
 {
-    if (!t->consumers) buf_put_text(out, "No consumer is connected. ");
+    if (!t->consumers)
+        buf_put_text(out,
+                     "No consumer is connected (HTTP consumers are not counted, and always pop). ");
     if (t->mode == SCALE_POP) {
         buf_put_text(out, "Any number of consumers can help.");
         return;

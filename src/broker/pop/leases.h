@@ -22,6 +22,7 @@ struct lease_queue {
     int64_t next;               /* -1: not known here, the group's committed offset tells */
     bool moved;                 /* a reset: `next` rules, also when more was committed */
     bool has_unstored;          /* One of its check points may be `is_unstored`. */
+    bool is_popped_by_http;     /* of the last pop, for diagnosis */
     struct list points;         /* check_point in_queue, oldest first */
     size_t out;                 /* messages */
     size_t postponed;           /* those of them that are INVISIBLE_POSTPONED */

@@ -38,6 +38,7 @@ struct pop_progress pop_progress_of(const struct broker *broker, const struct gr
         progress.postponed = (int64_t)leases->postponed;
         progress.popped_ms = leases->popped_ms;
         progress.popped_by = leases->popped_by;
+        progress.is_popped_by_http = leases->is_popped_by_http;
     }
     for (size_t i = 0; order && i < order->count; i++) {
         if (is_finished(broker, queue, &order->messages[i])) continue;

@@ -12,6 +12,7 @@ struct pop_progress {
     int64_t postponed;  /* those of both kinds that wait for a retry */
     int64_t popped_ms;  /* monotonic time of the last pop of the queue; 0 if none is remembered */
     uint64_t popped_by; /* the connection id of that pop */
+    bool is_popped_by_http;
 };
 
 /* One message that was popped. */

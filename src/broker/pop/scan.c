@@ -607,6 +607,7 @@ static void scan_queue(struct poll *poll, const struct scanned *t, int32_t queue
     struct lease_queue *q = pop_queue(poll->pop, t->topic->config.name, poll->header->consumer_group, queue_id);
     if (!q || must_stop(poll)) return;
     q->popped_ms = q->used_ms;
+    q->is_popped_by_http = poll->header->is_http;
     q->popped_by = rpc_conn_id(poll->request.call->conn);
     if (!find_begin(poll, t, q)) return;
     allow_repeat(poll, q);

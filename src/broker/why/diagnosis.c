@@ -30,6 +30,21 @@ static bool is_popped(const struct diagnosis *diagnosis, int64_t last_pull_ms, i
     return pop_origin_topic(diagnosis->topic, diagnosis->scope.stored_as).n > 0;
 }
 
+/* HTTP consumers send no heartbeats, so only their recent receives show them. */
+static bool has_http_consumer(struct diagnosis *diagnosis, struct slice stored_as,
+                              struct slice topic)
+{
+    struct broker *broker = diagnosis->broker;
+    struct group_queue queue = {stored_as, topic, 0};
+    int64_t since_ms = tasks_mono_ms(broker->tasks) - DIAGNOSIS_QUIET_MS;
+    int32_t queues = progress_queue_count(broker, stored_as, topic);
+    for (; queue.queue_id < queues; queue.queue_id++, diagnosis->work++) {
+        struct pop_progress pops = pop_progress_of(broker, &queue);
+        if (pops.is_popped_by_http && pops.popped_ms > since_ms) return true;
+    }
+    return false;
+}
+
 /* Tools show, for each queue, the class that is furthest behind. */
 static void add_to_totals(struct diagnosis *diagnosis, const struct group_queue *queue,
                           const struct queue_progress *progress)
@@ -226,6 +241,11 @@ static void check_class(struct diagnosis *diagnosis, const struct class_report *
         .class_id = parse_class_id(class->id),
         .online = class->clients.count > 0,
     };
+    for (size_t i = 0; !diagnosis->scope.online && !class->gone && i < class->filters.count; i++) {
+        diagnosis->scope.online =
+            has_http_consumer(diagnosis, class->stored_as, class->filters.items[i].topic);
+        if (!diagnosis->online) diagnosis->online = diagnosis->scope.online;
+    }
     findings_set_topic(diagnosis, (struct slice){NULL, 0});
     check_class_members(diagnosis, class);
     allocation_check_consumers(diagnosis);
@@ -295,13 +315,19 @@ static void check_presence(struct diagnosis *diagnosis)
     }
 }
 
-static void check_dead_letters(struct diagnosis *diagnosis)
+int64_t diagnosis_count_dead_letters(const struct diagnosis *diagnosis)
 {
-    if (diagnosis->counts_only || diagnosis->only) return;
     struct buf name = BUF_EMPTY;
     dead_letter_topic_name(diagnosis->group, &name);
     int64_t count = dead_letter_count_pending(diagnosis->broker, buf_slice(&name), 0);
     buf_done(&name);
+    return count;
+}
+
+static void check_dead_letters(struct diagnosis *diagnosis)
+{
+    if (diagnosis->counts_only || diagnosis->only) return;
+    int64_t count = diagnosis_count_dead_letters(diagnosis);
     if (count > 0 && findings_add(diagnosis, CAUSE_DEAD_LETTERS, count)) {
         findings_describe(diagnosis, "group %.*s has failed on messages: it has %lld dead letters",
                           SLICE_ARG(diagnosis->group), (long long)count);
@@ -317,6 +343,9 @@ static void find_consumers(struct diagnosis *diagnosis)
     diagnosis->online = (members ? members->count : 0) + diagnosis->proxied;
     diagnosis->is_rule = bridges_find_rule_of(broker, diagnosis->group) != NULL;
     diagnosis->online += diagnosis->is_rule;
+    for (size_t i = 0; !diagnosis->online && i < diagnosis->known_topic_count; i++)
+        diagnosis->online =
+            has_http_consumer(diagnosis, diagnosis->group, diagnosis->known_topics[i]);
     diagnosis->survey = members ? survey_find(broker, diagnosis->group) : NULL;
     diagnosis->survey_is_current =
         diagnosis->survey && survey_is_current(diagnosis->survey, members);

@@ -57,7 +57,7 @@ struct scope {
     struct slice stored_as;           /* the name under which its offsets are kept */
     uint64_t class_id;
     size_t consumers; /* remoting consumers, counted by client id */
-    bool online;      /* it has a remoting or gRPC consumer */
+    bool online;      /* it has a consumer */
     bool all_listed;  /* every remoting consumer has listed its queues */
 };
 
@@ -130,6 +130,10 @@ struct examined_topic {
 /* Returns whether the group may consume topics that no heartbeat names, so that the diagnosis needs
  * `known_topics`. gRPC consumers and pull consumers with assigned queues register no topics. */
 bool diagnosis_needs_known_topics(struct broker *broker, struct slice group);
+
+/* Returns the number of the group's dead letters that are neither resent nor dismissed.
+ * It reads the store, so it is not for a diagnosis with `counts_only`. */
+int64_t diagnosis_count_dead_letters(const struct diagnosis *diagnosis);
 
 /* Examines the group, and fills in the results. */
 void diagnosis_run(struct diagnosis *diagnosis);

@@ -33,7 +33,8 @@ static bool has_consequences(const struct diagnosis *diagnosis, const struct out
     if (diagnosis->waiting_retries || diagnosis->is_retrying) return true;
     if (!is_fresh(diagnosis, window)) return false;
     if (diagnosis->in_flight && outcome_window_count(window, DELIVERY_TIMED_OUT)) return true;
-    return outcome_window_count(window, DELIVERY_DEAD);
+    if (!outcome_window_count(window, DELIVERY_DEAD)) return false;
+    return diagnosis->counts_only || diagnosis->only || diagnosis_count_dead_letters(diagnosis);
 }
 
 static const char *name_last_failure(struct diagnosis *diagnosis,

@@ -263,7 +263,7 @@ static int rank_class(struct quest *q, const struct class_report *class, const s
 
 /* Returns the subscription class that says most about the message: one that still has to consume
  * it, else one that has. Returns NULL if the group has no classes. */
-static const struct class_report *choose_class(struct quest *q, const struct message *m)
+static const struct class_report *choose_class(struct quest *q, const struct message *m, int64_t *out_joined_ms)
 {
     struct class_list list = {.limit = 0};
     const struct class_report *best = NULL;
@@ -282,6 +282,7 @@ static const struct class_report *choose_class(struct quest *q, const struct mes
     }
     if (best && list.classes.count > 1)
         answer_fact(&q->answer, "classId", "%.*s", SLICE_ARG(best->id));
+    if (best) *out_joined_ms = verdict_class_joined_ms(q->broker, &list, best);
     return best;
 }
 
@@ -350,7 +351,8 @@ static void tell_progress(struct quest *q, const struct message *m)
 {
     struct broker *b = q->broker;
     struct slice topic = stored_in(q, m);
-    const struct class_report *class = choose_class(q, m);
+    int64_t joined_ms = 0;
+    const struct class_report *class = choose_class(q, m, &joined_ms);
     struct group_queue queue = {class ? class->stored_as : q->group, topic, m->queue_id};
     int64_t committed = offsets_query(b->offsets, topic, queue.group, m->queue_id);
     const char *position = position_text(q, m);
@@ -369,6 +371,11 @@ static void tell_progress(struct quest *q, const struct message *m)
                    "created again. Unless group %.*s had consumed it by then, it is dropped",
                    position, SLICE_ARG(origin), SLICE_ARG(q->group));
     tell_broadcast(q, committed, m);
+    if (committed > m->queue_offset && q->where == IN_ITS_TOPIC && m->store_ms < joined_ms)
+        answer_say(&q->answer, "group %.*s is past the message %s, which was stored before its "
+                   "subscription class existed. The class skipped it if the older classes had passed "
+                   "it by then. To receive it and the rest of its queue again, run '%s'",
+                   SLICE_ARG(q->group), position, reset_command(q, m));
     const struct queue_offsets *o = offsets_of_queue(b->offsets, topic, queue.group, m->queue_id);
     const char *puller = !o || !o->last.at_ms ? "" : answer_format(&q->answer, ". The queue was last "
         "pulled by %s", progress_name_consumer(b, q->group, o->last.conn, &q->answer));
@@ -427,6 +434,10 @@ static void conclude(struct quest *q)
         answer_append(&q->answer, message_kind_describe(&m, &q->answer));
         if (ignored) answer_append(&q->answer, ignored);
     }
+    struct slice gone = properties_get(m.properties, SLICE(INHERITED_PROPERTY));
+    if (gone.n && q->where != IN_ITS_TOPIC)
+        answer_append(&q->answer, answer_format(&q->answer, "This copy is for the heir of subscription class %.*s",
+                                                SLICE_ARG(answer_excerpt(gone))));
     if (q->stored > 1)
         answer_append(&q->answer, answer_format(&q->answer, "The topic has %zu messages with this id or "
                       "key, and each is delivered. Distinct messages may merely share a key. If a "

@@ -49,7 +49,7 @@ const char *progress_name_consumer(struct broker *broker, struct slice group, ui
     if (client && client->id) return answer_format(answer, "%s", client->id);
     size_t at = 0;
     const struct guest *guest = conn_id ? guests_next(&broker->guests, group, &at) : NULL;
-    if (!guest) return "a consumer that is no longer connected or sends no heartbeats";
+    if (!guest) return "a consumer that has disconnected or sends no heartbeats (as over HTTP)";
     size_t count = progress_count_proxied(broker, group);
     if (count > 1) return answer_format(answer, "one of the %zu gRPC consumers", count);
     return answer_format(answer, "a gRPC consumer (now connected: %.*s)",

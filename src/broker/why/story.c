@@ -276,6 +276,7 @@ static void add_readers(struct story *s, struct slice group)
     for (size_t i = 0; i < list.classes.count; i++) {
         const struct class_report *class = &list.classes.items[i];
         if (list.classes.count > 1) reader.class_id = class->id;
+        reader.class_joined_ms = verdict_class_joined_ms(s->broker, &list, class);
         if (class_subscribes(class, s->header->topic)) add_reader(s, reader, class);
     }
 }

@@ -121,9 +121,26 @@ static void check_read_queues(struct diagnosis *diagnosis, const struct topic *t
 struct sample {
     size_t skipped;
     size_t matched;
+    size_t for_others;
     const char *tag;    /* of the first skipped message */
     const char *clause; /* of SQL92, which excludes that message */
 };
+
+/* A message that is meant for another class of the group is not skipped. */
+static bool suits_other_class(const struct diagnosis *diagnosis, struct slice topic,
+                              const struct message *message)
+{
+    bool suits = false;
+    for (size_t i = 0; !suits && i < diagnosis->class_count; i++) {
+        const struct class_report *class = &diagnosis->classes[i];
+        struct verdict_filter filter;
+        if (class == diagnosis->scope.class || (class->gone && !class->heirs.count)) continue;
+        if (!verdict_open(diagnosis->broker, diagnosis->group, class, topic, &filter)) continue;
+        suits = verdict_matches(&filter, message);
+        verdict_close(&filter);
+    }
+    return suits;
+}
 
 static void sample_queue(struct diagnosis *diagnosis, const struct verdict_filter *filter,
                          const struct group_queue *queue, int64_t depth, struct sample *sample)
@@ -139,6 +156,8 @@ static void sample_queue(struct diagnosis *diagnosis, const struct verdict_filte
             struct slice tag = answer_excerpt(properties_get(message.properties, SLICE("TAGS")));
             if (verdict_matches(filter, &message)) {
                 sample->matched++;
+            } else if (suits_other_class(diagnosis, queue->topic, &message)) {
+                sample->for_others++;
             } else if (!sample->skipped++) {
                 sample->tag = answer_format(diagnosis->answer, "%.*s", SLICE_ARG(tag));
                 sample->clause = verdict_name_clause(filter, &message, diagnosis->answer);
@@ -155,7 +174,8 @@ static void sample_topic(struct diagnosis *diagnosis, const struct verdict_filte
     int64_t depth = queues > 0 && queues < SAMPLED_PER_TOPIC ? SAMPLED_PER_TOPIC / queues : 1;
     struct sample sample = {.tag = "", .clause = ""};
     struct group_queue queue = {diagnosis->scope.stored_as, topic->config.name, 0};
-    for (; queue.queue_id < queues && sample.skipped + sample.matched < SAMPLED_PER_TOPIC;
+    for (; queue.queue_id < queues &&
+           sample.skipped + sample.matched + sample.for_others < SAMPLED_PER_TOPIC;
          queue.queue_id++) {
         sample_queue(diagnosis, filter, &queue, depth, &sample);
     }
@@ -164,10 +184,11 @@ static void sample_topic(struct diagnosis *diagnosis, const struct verdict_filte
         sample.matched ? answer_format(diagnosis->answer, "only %zu", sample.matched) : "none";
     const char *text =
         answer_format(diagnosis->answer,
-                      "the filter \"%.*s\" matches %s of %zu recent messages of topic %.*s, so "
+                      "the filter \"%.*s\" matches %s of %zu recent messages of topic %.*s%s, so "
                       "%s are skipped; one has the tag \"%s\"",
                       SLICE_ARG(answer_excerpt(filter->subscription.expression)), share,
                       sample.skipped + sample.matched, SLICE_ARG(topic->config.name),
+                      sample.for_others ? " that no other class takes" : "",
                       sample.matched ? "the others" : "they", sample.tag);
     if (*sample.clause)
         text = answer_format(diagnosis->answer, "%s, and for it %s", text, sample.clause);

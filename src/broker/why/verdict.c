@@ -193,3 +193,11 @@ void verdict_close(struct verdict_filter *x)
     filter_free(x->sql);
     arena_done(&x->arena);
 }
+
+int64_t verdict_class_joined_ms(const struct broker *b, const struct class_list *list,
+                                const struct class_report *class)
+{
+    for (size_t i = 0; i < list->classes.count; i++)
+        if (list->classes.items[i].age_ms > class->age_ms) return tasks_wall_ms(b->tasks) - class->age_ms;
+    return 0;
+}

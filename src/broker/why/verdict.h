@@ -27,5 +27,9 @@ const char *verdict_find_tag_mistake(const struct verdict_filter *x);
 /* Adds the filter and its verdict on the message as facts. If the message does not match, the
  * sentence names the tag or the first clause that excludes it. */
 void verdict_tell(const struct verdict_filter *x, const struct message *m, struct answer_text *a);
+/* Returns the wall time at which the class joined older ones, or 0 if there is none. It began at
+ * their offsets, so it may have passed an earlier message without getting it. */
+int64_t verdict_class_joined_ms(const struct broker *b, const struct class_list *list,
+                                const struct class_report *class);
 
 #endif

@@ -16,6 +16,7 @@ static const struct bean_field reader_fields[] = {
     FIELD(reader, is_acknowledged, "acknowledged", bool, NULL),
     FIELD(reader, is_broadcasting, "broadcasting", bool, NULL),
     FIELD(reader, class_id, "classId", text, NULL),
+    FIELD(reader, class_joined_ms, "classJoinTimestamp", i64, NULL),
     FIELD(reader, committed_offset, "committedOffset", i64, NULL),
     FIELD(reader, filter, "filter", text, NULL),
     FIELD(reader, filter_type, "filterType", text, NULL),

@@ -20,6 +20,7 @@ struct story_copy {
 struct story_reader {
     struct slice group;
     struct slice class_id;            /* p is NULL unless the group has several classes. */
+    int64_t class_joined_ms;          /* When the class joined older ones; 0 if it is the oldest. */
     struct slice filter_type, filter; /* p is NULL if the broker does not know the filter. */
     struct slice topic;               /* Where the copy is stored. */
     int32_t queue_id;

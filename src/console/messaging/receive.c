@@ -245,7 +245,9 @@ static struct pop_header pop_header_of(const struct source *source)
 {
     struct pop_header header = source->receive->pop;
     header.order = header.group_order = source->is_ordered;
+    header.is_http = true;
     header_set(&header, pop, order);
+    header_set(&header, pop, is_http);
     if (header.group_order) header_set(&header, pop, group_order);
     return header;
 }

@@ -261,6 +261,13 @@ static struct event describe_reader(const struct timeline *t, const struct story
     if (place == COPY_DEAD) return (struct event){0};
     if (place < COPY_TOPIC)
         return (struct event){.name = "waiting", .detail = SLICE("the retry is still delayed")};
+    bool is_passed = !r->is_acknowledged && r->committed_offset > r->queue_offset;
+    if (is_passed && place == COPY_TOPIC && m && m->store_ms < r->class_joined_ms) {
+        return (struct event){.name = "unknown",
+                              .detail =
+                                  SLICE("it was stored before this class existed, and was skipped "
+                                        "if the older classes had passed it by then")};
+    }
     return describe_offsets(t->job, r);
 }
 
