@@ -184,6 +184,19 @@ static bool put_near(struct buf *out, const char *word)
     return n > 0;
 }
 
+/* For a verb that was typed before its noun. */
+static bool put_swapped(struct buf *out, const char *verb, const char *noun)
+{
+    const struct command *c;
+    for (size_t i = 0; (c = command_at(i)); i++) {
+        struct slice rest = slice_text(c->name), first;
+        if (!slice_split(&rest, ' ', &first) || !slice_eq(first, slice_text(noun)) || !slice_eq(rest, slice_text(verb))) continue;
+        buf_put_text(out, c->name);
+        return true;
+    }
+    return false;
+}
+
 void help_unknown(struct buf *out, struct slice noun, const char *first, const char *last)
 {
     const struct command *c;
@@ -196,7 +209,7 @@ void help_unknown(struct buf *out, struct slice noun, const char *first, const c
     buf_put_text(out, "\"; available: ");
     for (size_t i = 0, n = 0; noun.n && (c = command_at(i)); i++)
         if (command_belongs(c, noun)) buf_printf(out, "%s%s", n++ ? ", " : "", c->name);
-    if (!noun.n && !put_near(out, first)) put_nouns(out);
+    if (!noun.n && !put_swapped(out, first, last) && !put_near(out, first)) put_nouns(out);
     buf_put_text(out, " (see 'skylark admin --help')\n");
 }
 

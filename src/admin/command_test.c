@@ -146,6 +146,8 @@ TEST(command, wrong_usage_is_one_line_and_asks_nobody)
         {"topic delete T", "topic delete: this deletes the topic and all of its messages: T; add --yes to confirm"},
         {"why send T --profile nowhere", "why send: there is no profile \"nowhere\" in ~/.config/skylark/profiles"},
         {"transaction list all", "transaction list: \"all\" is not expected; see 'skylark admin transaction list --help'"},
+        {"printMsg T", "printMsg: \"T\" is not expected; give values with their options, such as --topic; see 'skylark admin printMsg --help'"},
+        {"create topic T", "there is no command \"create\"; available: topic create (see 'skylark admin --help')"},
         {"why send T -q", "why send: there is no option -q; see 'skylark admin why send --help'"},
         {"why send T --group G", "why send: there is no option --group; see 'skylark admin why send --help'"},
         {"why send T --timeout", "why send: --timeout needs a value; see 'skylark admin why send --help'"},

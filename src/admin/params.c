@@ -287,6 +287,10 @@ static err_t take_word(struct command_line *l, const char *word)
     if (!*params_words(table, words) && find_exact(l, slice_text(word), true, &f))
         return err_new(ERR_USAGE, "\"%s\" is not expected; did you mean 'skylark admin %s --%s'?",
                        word, l->command, word);
+    for (size_t i = 0; !*words && table && table[i].name; i++)
+        if (table[i].kind == PARAM_NEEDED && !l->own->given[i].p)
+            return err_new(ERR_USAGE, "\"%s\" is not expected; give values with their options, such as --%s; see 'skylark admin %s --help'",
+                           word, table[i].name, l->command);
     return err_new(ERR_USAGE, "\"%s\" is not expected%s%s; see 'skylark admin %s --help'", word, *words ? " after " : "", words,
                    l->command);
 }

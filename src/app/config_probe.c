@@ -4,6 +4,7 @@
 #include "net/loop.h"
 #include "object_store/names.h"
 #include "object_store/self_test.h"
+#include "os/network.h"
 #include "os/random.h"
 
 #include <inttypes.h>
@@ -28,12 +29,14 @@ static void on_tested(void *ctx, err_t e, struct slice found)
 
 static err_t probe_shard(const struct config *config)
 {
-    char key[OBJECT_KEY_BYTES];
+    char key[OBJECT_KEY_BYTES], host[HOST_NAME_MAX_TEXT];
     struct shard_probe probe = {0};
     struct object_store_options options = object_store_options_of(config);
     /* A store that has used the directory knows whether it is mounted. */
     if (config->store.root && !access(config->store.root, F_OK)) options.home = config->store.root;
-    object_group_prefix(config->broker.cluster, config->broker.name, probe.prefix);
+    const char *name =
+        slice_text(config->broker.name).n ? config->broker.name : network_host_name(host);
+    object_group_prefix(config->broker.cluster, name, probe.prefix);
     snprintf(key, sizeof key, "%sprobe/%016" PRIx64 "/object", probe.prefix, random_seed());
     err_t e = real_loop_new(&probe.loop);
     if (e) return e;

@@ -144,6 +144,25 @@ static err_t consume_all(struct run *r)
                    r->options.topic, rights_hint(r));
 }
 
+/* An existing topic keeps its queues, and a broker limits those of a topic that it creates. */
+static void note_other_queue_count(struct run *r)
+{
+    struct sky_pull_consumer_options *o = sky_pull_consumer_options_new("skylark_bench");
+    struct sky_pull_consumer *consumer = NULL;
+    struct sky_queues *queues = NULL;
+    size_t count = 0;
+    struct sky_error *e = sky_pull_consumer_open(r->client, o, &consumer);
+    if (!e) e = sky_pull_consumer_queues(consumer, r->options.topic, &queues);
+    if (!e) sky_queues_items(queues, &count);
+    if (count && count != (size_t)r->options.queues)
+        fprintf(r->call.progress, "note: topic %s has %zu queues, not the %lld of --queues; see 'skylark admin topic resize'\n",
+                r->options.topic, count, (long long)r->options.queues);
+    sky_error_free(e); /* The results stand without the note. */
+    sky_queues_free(queues);
+    sky_pull_consumer_free(consumer);
+    sky_pull_consumer_options_free(o);
+}
+
 static err_t measure(struct run *r)
 {
     enum bench_mode mode = r->options.mode;
@@ -160,6 +179,7 @@ static err_t measure(struct run *r)
     for (int i = 0; i < STREAMS; i++) sky_push_consumer_free(r->streams[i].consumer);
     r->took_us = process_mono_us() - r->begun_us;
     r->cpu_us = clock() - cpu_before; /* POSIX: a tick is a microsecond */
+    if (!e && r->options.queues) note_other_queue_count(r);
     sky_producer_free(r->producer);
     sky_client_free(r->client);
     return e;

@@ -59,7 +59,7 @@ void bench_help(FILE *to)
 err_t bench_options_read(int argc, char **argv, struct bench_options *out)
 {
     struct bench_options o = {
-        .topic = "SkylarkBench", .size = 1024, .batch = 1, .window = 512, .threads = 20, .queues = 8, .patience_s = 30};
+        .topic = "SkylarkBench", .size = 1024, .batch = 1, .window = 512, .threads = 20, .patience_s = 30};
     while (o.mode < BENCH_MODES && (argc < 2 || strcmp(argv[1], bench_modes[o.mode]))) o.mode++;
     if (o.mode == BENCH_E2E) o.rate = DEFAULT_E2E_RATE;
     int first = o.mode < BENCH_MODES ? 2 : 1;

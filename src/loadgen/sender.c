@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-enum { LOOK_MS = 100, PENDING_MAX = 1000000 };
+enum { LOOK_MS = 100, DEFAULT_QUEUES = 8, PENDING_MAX = 1000000 };
 
 /* One request under way. */
 struct flight {
@@ -16,7 +16,7 @@ err_t sender_open(struct run *r)
     struct sky_error *e = sky_producer_options_set_max_pending(o, PENDING_MAX, (int64_t)1 << 40); /* --window limits */
     if (!e) e = sky_producer_options_set_compress_from_bytes(o, 0);
     if (!e) e = sky_producer_options_set_send_timeout_ms(o, r->options.patience_s * 1000);
-    if (!e) e = sky_producer_options_set_new_topic_queues(o, (int32_t)r->options.queues);
+    if (!e) e = sky_producer_options_set_new_topic_queues(o, (int32_t)r->options.queues ?: DEFAULT_QUEUES);
     if (!e) e = sky_producer_open(r->client, o, &r->producer);
     if (!e) e = sky_producer_preload(r->producer, r->options.topic);
     sky_producer_options_free(o);

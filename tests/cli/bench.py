@@ -33,6 +33,7 @@ def bench_counts_what_the_broker_has_in_every_mode(folder):
     assert (sent["messages"], sent["bytes"], stored(server)) == (1001, 100100, 1001), sent
     assert 0 < sent["p50Ms"] <= sent["p90Ms"] <= sent["p99Ms"] <= sent["p999Ms"] <= sent["maxMs"], sent
     assert end(begin(server, "consume --count 1001 --json"))["consumed"]["bytes"] == 100100
+    end(begin(server, "produce --count 1 --queues 3"), 0, "has 8 queues, not the 3 of --queues")
     paced = end(begin(server, "e2e --count 101 --rate 500 --json"))
     assert paced["delivered"]["messages"] == 101 and paced["sent"]["messagesPerSecond"] <= 505 and not paced["duplicates"], paced
     rows = [line.split()[:2] for line in end(begin(server, "mixed --count 5000 -t New")).splitlines()]

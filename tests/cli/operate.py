@@ -296,6 +296,9 @@ def a_server_keeps_what_was_changed_beside_its_data_and_says_so(folder):
     process.kill()
     said = start_again(process, "--set", "traceOn=true")
     assert shown(broker, "traceOn") == "true" and "traceOn" not in said and shown(broker, "slowRequestMillis") == "750", said
+    for key, value, warns in ("traceOn", "true", False), ("slowRequestMillis", "750", False), ("traceOn", "false", True):
+        done = subprocess.run([BINARY, "admin", "broker", "config", "set", key, value, "--broker", process.broker], capture_output=True, text=True)
+        assert done.returncode == 0 and (f"also sets {key}, and wins at the next start" in done.stderr) == warns, done
     assert process.stop() and "traceOn=false\n" in kept.read_text()
     kept.unlink()
     assert str(kept) not in start_again(process) and shown(broker, "slowRequestMillis") == "500"

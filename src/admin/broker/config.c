@@ -52,7 +52,7 @@ static bool is_its_own(struct slice key)
 {
     static const char *const own[] = {"brokerName", "brokerId", "brokerIP1", "brokerIP2", "brokerZone", "listenPort", "haListenPort", "storePathRootDir",
                                       "storePathCommitLog", "brokerConfigPath", "bindAddress", "metricsPromExporterPort",
-                                      "dataFolder"};
+                                      "dataFolder", "consoleAllowedHosts"};
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         if (slice_eq(key, slice_text(own[i]))) return true;
     return false;
@@ -132,7 +132,18 @@ static const struct param diff_params[] = {{"cluster", NULL, PARAM_VALUE, "CLUST
 
 /* --- set --- */
 
-static void on_set(struct job *j) { broker_end_changes(j, "configuration updated"); }
+/* The body of a successful reply is a warning. */
+static void on_set(struct job *j)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        if (r->code || !r->body.n) continue;
+        char *warning = must_dup(r->body);
+        loss_note(j, warning);
+        free(warning);
+    }
+    broker_end_changes(j, "configuration updated");
+}
 
 static void send_set(struct job *j)
 {

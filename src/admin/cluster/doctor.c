@@ -225,7 +225,7 @@ static const struct param params[] = {
 
 const struct command doctor_commands[] = {
     {.name = "doctor", .params = params, .start = examine, .timeout_ms = 15000,
-     .summary = "Check name servers, brokers, disks and groups; exit status 1 on a problem.",
+     .summary = "Check name servers, brokers, disks and groups; exit status 1 if a server has an error.",
      .help = "Check all name servers, brokers and consumer groups. Each finding is rated\n"
              "fine, look (a warning) or wrong (an error); the exit status is 1 if any is\n"
              "wrong. Routes, address and disk space are checked on every broker. On Skylark\n"

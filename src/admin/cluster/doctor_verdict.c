@@ -75,6 +75,8 @@ void doctor_put_verdict(struct job *job, bool is_healthy)
         buf_printf(&text, "%s: %.*s. ", verdicts[i].words, SLICE_ARG(x->concerns[i]));
     }
     if (!name) buf_put_text(&text, "No check found a problem. ");
+    if (is_healthy && x->concerns[CONCERN_CLIENTS].n)
+        buf_put_text(&text, "'healthy' and the exit status cover only the servers. ");
     buf_put_slice(&text, x->idle_topics);
     put_first_line(&job->outcome, slice_trim(buf_slice(&text)));
     buf_done(&text);

@@ -179,6 +179,14 @@ static void send_edits(struct job *j)
     rollout_wait(j, on_changed);
 }
 
+/* The broker's default mode may still be isolate. */
+static bool may_lack_classes(struct job *j, const struct group_config *now)
+{
+    struct slice mode = job_param(j, "consistency");
+    if (!mode.p && now) mode = group_config_attribute(now, SLICE(CONSISTENCY_ATTRIBUTE));
+    return !slice_eq(mode, SLICE("isolate"));
+}
+
 static void on_current_configs(struct job *j)
 {
     struct edit *edit = j->state;
@@ -195,6 +203,8 @@ static void on_current_configs(struct job *j)
             return;
         }
         if (now) group_add_losses(j, now, &g);
+        if (!asked && slice_eq(job_param(j, "heir"), SLICE("oldest")) && may_lack_classes(j, now))
+            loss_note(j, "an heir needs the mode isolate: add --consistency isolate, unless that is the brokers' subscriptionConsistency");
         edit->bodies[i] = job_encode(j, &group_config_bean, &g);
         asked++;
     }

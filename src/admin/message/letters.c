@@ -3,6 +3,7 @@
  * very ones that it has sent. */
 #include "admin/message/letters.h"
 
+#include "admin/loss/loss.h"
 #include "base/utf8.h"
 #include "codec/stored/letter_marks.h"
 
@@ -344,6 +345,8 @@ static void take_route(struct job *j)
     if (j->route.brokers.count) {
         job_masters(j, ask_queues);
     } else {
+        loss_note(j, "no broker has a dead-letter topic for this name; if you expected one, "
+                     "compare the spelling with 'skylark admin dlq list'");
         letters_begin_round(j);
     }
 }

@@ -1,4 +1,5 @@
 /* What lies behind messages: queryCq, decodeMessageId, timer list, timer cancel. */
+#include "admin/loss/loss.h"
 #include "admin/message/message.h"
 
 #include "base/clamped.h"
@@ -140,6 +141,8 @@ static void on_timers(struct job *j)
     for (size_t i = 0; i < all.list.count; i++)
         if (job_good(j, all.list.items[i])) put_timers(j, t, all.list.items[i]);
     table_sort(t, 2);
+    if (!table_rows(t) && !j->failures.list.count)
+        loss_note(j, "delay levels are not counted; 'skylark admin timer show' lists their messages");
     job_end_with(j, &all);
 }
 

@@ -205,6 +205,16 @@ static bool keeps_changes_in_file(struct launch *l, const struct sources *s, str
     return *path && config_writer_can_merge(*path);
 }
 
+static void note_broker_arguments(const struct settings *command_line, struct config *c)
+{
+    for (size_t i = 0; i < command_line->count; i++) {
+        struct slice key = slice_text(command_line->items[i].key);
+        if (slice_starts(key, SLICE("broker."))) key = slice_skip(key, strlen("broker."));
+        free(map_remove(&c->arguments, key));
+        map_put(&c->arguments, key, must_strdup(command_line->items[i].value));
+    }
+}
+
 /* Once changed.conf exists it is the file that is written, or it would hide later changes. */
 static void restore_changes(struct launch *l, const struct sources *s, struct config *c,
                             enum config_owner role)
@@ -216,6 +226,7 @@ static void restore_changes(struct launch *l, const struct sources *s, struct co
     else
         snprintf(path, sizeof path, "%s/%s/changed.conf", c->skylark.data_folder,
                  role == CONFIG_NAMESRV ? "namesrv" : "proxy");
+    if (role == CONFIG_BROKER) note_broker_arguments(&s->command_line, c);
     bool exists = !access(path, F_OK);
     if (!keeps_changes_in_file(l, s, c, role) || exists) c->changes_path = must_strdup(path);
     if (!exists) return;

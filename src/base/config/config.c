@@ -139,6 +139,7 @@ void config_done(struct config *c)
     map_done_with(&c->ignored, free);
     map_done_with(&c->changed, free);
     map_done_with(&c->overridden, free);
+    map_done_with(&c->arguments, free);
     free(c->changes_path);
     c->changes_path = NULL;
     for (struct rotated_secret *s; c->inner_secret && (s = *c->inner_secret); free(s))

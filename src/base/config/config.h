@@ -62,6 +62,7 @@ struct config {
     struct map changed;     /* keys that config_update() has set -> char * value */
     struct map overridden;  /* keys that config_override() has set -> char * value before that */
     char *changes_path;     /* the file that keeps those alone; NULL: there is none */
+    struct map arguments;   /* keys of the command line, which win at each start -> char * value */
     struct rotated_secret *_Atomic *inner_secret; /* the newest, or NULL; thread: any */
 };
 

@@ -30,6 +30,7 @@ struct config_change {
     struct call *call;
     bool is_shared;
     int tries;
+    struct buf warning;
 };
 
 static void reconfigure_store(struct broker *b)
@@ -137,7 +138,9 @@ void configuration_adopt(struct broker *b, struct slice text)
 
 static void end_change(struct config_change *change, err_t e)
 {
-    reply_outcome(change->call, e);
+    if (e || !change->warning.n) reply_outcome(change->call, e);
+    else call_reply(change->call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&change->warning));
+    buf_done(&change->warning);
     free(change);
 }
 
@@ -178,6 +181,23 @@ static void save_file(struct saver *file, struct saver_waiter *waiter)
     saver_wait(file, waiter);
 }
 
+/* At a start, only the shared settings of a failover group win over the command line. */
+static void warn_of_arguments(const struct broker *b, struct slice text, struct buf *out)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct properties p;
+    struct slice key, value;
+    properties_file_begin(&p, text);
+    while (!out->n && properties_file_next(&p, &arena, &key, &value)) {
+        const char *argument = key.n ? map_get(&b->cfg->arguments, key) : NULL;
+        if (!argument || slice_eq(slice_text(argument), value)) continue;
+        if (b->options.role && group_settings_shares(&b->options, key)) continue;
+        buf_printf(out, "the command line of broker %s also sets %.*s, and wins at the next start; "
+                   "change it there too", b->cfg->broker.name, SLICE_ARG(key));
+    }
+    arena_done(&arena);
+}
+
 static void update_locally(struct broker *b, struct call *call, struct slice text)
 {
     err_t e = config_update(b->options.config, text, CONFIG_BROKER);
@@ -189,6 +209,7 @@ static void update_locally(struct broker *b, struct call *call, struct slice tex
     struct config_change *change = must_alloc(sizeof *change);
     *change = (struct config_change){.waiter.done = on_file_saved, .broker = b, .call = call};
     change->is_shared = group_settings_note(b->settings, text);
+    warn_of_arguments(b, text, &change->warning);
     if (change->is_shared) replicate_settings(b);
     save_file(feature_configuration(b), &change->waiter);
 }
