@@ -100,11 +100,12 @@ def check_ann() -> None:
     assert reply["code"] and "quota" in reply["remark"].lower(), reply
 
 
-def pull(call: Callable, topic: str, offset: int) -> list[remoting.Record]:
-    """Pulls queue 0 as the group billing."""
-    fields = {"consumerGroup": "billing", "topic": topic, "queueId": 0, "queueOffset": offset}
+def pull(call: Callable, topic: str, offset: int, queue_id: int = 0) -> list[remoting.Record]:
+    """Pulls as the group billing."""
+    fields = {"consumerGroup": "billing", "topic": topic, "queueId": queue_id}
     fields |= {"maxMsgNums": 8, "subscription": "*", "subVersion": 1, "commitOffset": 0}
     fields |= {"sysFlag": remoting.FLAG_SUBSCRIPTION, "suspendTimeoutMillis": 0}
+    fields["queueOffset"] = offset
     return list(remoting.parse_records(call(remoting.PULL, fields)[1]))
 
 

@@ -15,9 +15,9 @@ FILE_SIZE = "mappedFileSizeCommitLog=16384"
 DELETE_TOPIC = 215
 
 
-def push_out(site: Site) -> None:
+def push_out(site: Site, fillers: int = 3) -> None:
     last = max(site.store("a").glob("commitlog/0*"))
-    for _ in range(3):
+    for _ in range(fillers):
         site.put("Filler", bytes(10000), {})
     skylark.wait_for("the upload", lambda: not last.exists(), 60, 0.2)
 
