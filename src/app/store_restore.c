@@ -11,8 +11,10 @@
 #include "store/copies.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { BAR_WIDTH = 40 };
@@ -140,7 +142,9 @@ static err_t read_options(struct restore_call *c, int argc, char **argv)
     if (argc - optind != !c->lists || (c->directory && !*c->directory))
         return err_new(ERR_USAGE, "name either one store directory or --list; see --help");
     if (!c->lists && !c->config.broker.name)
-        return err_new(ERR_USAGE, "name the broker with -c or --set brokerName=NAME; see --list");
+        return err_new(ERR_USAGE,
+                       "name the broker with -c or --set brokerName=NAME; a broker without that "
+                       "key has its host's name, and --list shows the names");
     if (c->shard < 0 && c->config.broker.shards > 1 && (c->options.lineage || c->options.point))
         return err_new(ERR_USAGE, "each shard has its own lineages and points; add --shard");
     return NULL;
@@ -347,12 +351,27 @@ static void print_restored(struct restore_call *c, int64_t lineage,
     print_outcome(c, &outcome);
 }
 
+/* Not a refusal, because a script may restore as root and then change the owner. */
+static void warn_of_root_files(const char *directory)
+{
+    char parent[PATH_MAX];
+    struct stat info;
+    if (geteuid() || stat(directory, &info)) return;
+    snprintf(parent, sizeof parent, "%s/..", directory);
+    if (!info.st_uid && (stat(parent, &info) || !info.st_uid)) return;
+    fprintf(stderr,
+            "skylark store restore: warning: the restored files belong to root, in a directory of "
+            "user %u. Before a broker starts as that user, run: chown -R %u:%u %s\n",
+            (unsigned)info.st_uid, (unsigned)info.st_uid, (unsigned)info.st_gid, directory);
+}
+
 static void on_restored(void *ctx, err_t e, int64_t lineage, const struct backup_point *point)
 {
     struct restore_call *c = ctx;
     if (c->step) fputs("\r\033[K", stderr);
     c->step = NULL;
     if (!e) print_restored(c, lineage, point);
+    if (!e) warn_of_root_files(c->options.root);
     bool has_more = !e && c->shard++ < c->last_shard;
     if (has_more) e = restore_shard(c);
     if (e || !has_more) end_call(c, e);

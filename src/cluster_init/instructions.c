@@ -41,7 +41,8 @@ static void print_installs(const struct plan *plan, const struct plan_request *r
     if (request->add.count)
         puts("\nKeep this order, and let each command finish: the servers restart.");
     if (request->source.count)
-        printf("\nBack up the store of %s first. After its install, clients need TLS and a user.\n",
+        printf("\nBack up the store of %s first. After its install, clients need TLS and a user.\n"
+               "If its settings name files, such as backupKeyFile, copy them to all hosts first.\n",
                request->source.names[0]);
 }
 

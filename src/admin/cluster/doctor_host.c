@@ -87,7 +87,7 @@ static void on_hosts(struct job *j)
         struct host_facts f;
         if (r->broker.name.p && slice_starts(r->broker.address, SLICE("127.")))
             doctor_put(j, VERDICT_LOOK, "address", name_of(r), SLICE("loopback: other machines cannot reach it"),
-                       "set brokerIP1");
+                       "set bindAddress; correct brokerIP1 if it is set");
         if (!doctor_has_answer(j, r, "its machine") || !job_read(j, r, &host_facts_bean, &f)) continue;
         if (i < j->followers.list.count && !f.is_follower) {
             doctor_note_gap(j, GAP_UNSUPPORTED, name_of(r), "its machine");

@@ -19,7 +19,8 @@ enum {
 
 #define NO_KEYS_TEXT                                                                               \
     "older messages are in a tier, but neither tieredStoreFilePath nor objectStoreEndpoint is "    \
-    "set; set the tier's keys, or give those messages up with 'skylark store abandon-tier'"
+    "set; set the tier's keys and restart this broker. Only if the tier is lost for good, give "   \
+    "those messages up with 'skylark store abandon-tier'"
 
 int64_t tier_interval_ms(const struct tier *t)
 {
