@@ -1,7 +1,4 @@
-"""A leader that has deleted expired objects from a bucket that takes no new manifest.
-
-An unpacked store keeps its lineage, to which `tier-freed` applies, only in a failover group.
-"""
+"""A leader that has deleted expired objects from a bucket that takes no new manifest."""
 
 import shutil
 from pathlib import Path

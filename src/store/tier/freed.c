@@ -51,10 +51,18 @@ err_t tier_save_freed(struct tier *t)
                             ORIGIN_LEADER);
 }
 
+/* A moved store begins a new lineage, which still lists the segments that the old one has freed. */
+static bool covers(const struct tier *t, const struct segment_id *id)
+{
+    uint64_t lineage = t->freed->header.position.lineage;
+    if (lineage == tier_local_position(t).lineage || lineage == id->lineage) return true;
+    return manifest_find_ancestor(t->freed, id->lineage) && manifest_owns(t->freed, id);
+}
+
 bool tier_was_freed(const struct tier *t, struct slice topic, const struct tier_segment *segment)
 {
     const struct manifest *m = t->freed;
-    if (!m || m->header.position.lineage != tier_local_position(t).lineage) return false;
+    if (!m || !covers(t, &segment->id)) return false;
     const struct manifest_topic *row = manifest_find_topic(m, topic);
     bool is_gone = !row || row->last_record < row->kept_from;
     return segment->log_end <= (is_gone ? m->header.log_end : row->kept_from);
