@@ -6,7 +6,7 @@ import pathlib
 import re
 import ssl
 
-from kit import exits, security, servers, skylark, slow_disk
+from kit import exits, live_heap, security, servers, skylark, slow_disk
 from kit.cluster import Cluster
 from kit.cluster_client import ClusterClient
 from kit.etcd_server import Certificates, Etcd
@@ -40,7 +40,8 @@ class SecondShard:
 
 
 class LedgerCluster(Cluster):
-    def __init__(self, binary, directory, settings=()):
+    def __init__(self, binary, directory, settings=(), counts_allocations=False):
+        self.counts_allocations = counts_allocations
         self.settings, self.filler_bytes = [*BROKER_SETTINGS, *settings], 0
         self.certificates = Certificates(directory / "tls")
         self.tls = ssl.create_default_context(cafile=self.certificates.ca)
@@ -75,6 +76,8 @@ class LedgerCluster(Cluster):
         process.metrics_port, process.store = metrics_port, process.data / "store"
         if role == "broker":
             slow_disk.prepare(process)
+        if self.counts_allocations:
+            live_heap.prepare(process)
         process.start_unwatched()
         return process
 

@@ -1,4 +1,4 @@
-"""A long run, in which memory and open files must be level after the warm-up.
+"""A long run, in which memory, live allocations and open files must be level after the warm-up.
 
 A restart would hide any leak, and a change of leader one in the leader's state. So the first group
 keeps its leader, and gets only stalled and paused clients. The second changes its leader often.
@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kit import proc
+from kit import live_heap, proc, skylark
 
 from ledger import clients
 from ledger.cluster import GROUPS
@@ -20,7 +20,6 @@ from ledger.schedule import Schedule
 
 WINDOWS = 6  # The first is the warm-up.
 SAMPLE_EVERY_S, STEP_PAUSE_S = 5, 20
-MAX_GROWTH = 1.1
 # Stalled consumers fill the tier's cache for about half of the time, so a median would jump
 # between two levels. Both levels are checked.
 PERCENTILES = 20, 80
@@ -29,15 +28,25 @@ PERCENTILES = 20, 80
 class Usage(NamedTuple):
     memory_mib: float
     open_files: float
+    allocations: float = 0
+    allocated_mib: float = 0
+
+    def __str__(self) -> str:
+        return "{:.1f}/{:.0f}/{:.0f}/{:.2f}".format(*self)
 
 
-NOISE = Usage(memory_mib=2, open_files=4)
+MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.02, allocated_mib=1.05)
+NOISE = Usage(memory_mib=2, open_files=4, allocations=300, allocated_mib=0.5)
 
 
-def measure(pids: list[int]) -> Usage:
+def measure(processes: list[skylark.Process]) -> Usage:
+    pids = [process.child.pid for process in processes]
+    blocks_by_size, allocated_bytes = live_heap.measure(processes)
     return Usage(
         sum(proc.resident_mib(pid, "RssAnon") for pid in pids),
         sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids),
+        blocks_by_size.total(),
+        allocated_bytes / 2**20,
     )
 
 
@@ -58,8 +67,8 @@ def growth(samples: list[Usage]) -> Iterator[str]:
         _, first, *later = windows(samples, percent)
         for i, name in enumerate(Usage._fields):
             highest = max(window[i] for window in later)
-            if highest > first[i] * MAX_GROWTH + NOISE[i]:
-                yield f"{name} p{percent} grew from {first[i]:.0f} to {highest:.0f}"
+            if highest > first[i] * MAX_GROWTH[i] + NOISE[i]:
+                yield f"{name} p{percent} grew from {first[i]:.1f} to {highest:.1f}"
 
 
 class Soak:
@@ -67,15 +76,14 @@ class Soak:
         self.steps, self.cluster = steps, steps.cluster
         self.changing = self.cluster.groups[GROUPS[1]]
         # The replicas count together, because the leader's share moves between them.
-        watched = {
+        self.watched = {
             GROUPS[0]: self.cluster.groups[GROUPS[0]],
             GROUPS[1]: self.changing[:-1],
             "name server": self.cluster.name_servers[:1],
             "proxy": [self.cluster.proxy],
             "console": [self.cluster.console],
         }
-        self.pids = {name: [p.child.pid for p in each] for name, each in watched.items()}
-        self.samples: dict[str, list[Usage]] = {name: [] for name in watched}
+        self.samples: dict[str, list[Usage]] = {name: [] for name in self.watched}
         self.stopping = threading.Event()
 
     def run(self, minutes: int) -> None:
@@ -97,9 +105,9 @@ class Soak:
         finally:
             self.stopping.set()
             sampler.join()
+        print("  ledger,", "/".join(Usage._fields))
         for (name, samples), percent in itertools.product(self.samples.items(), PERCENTILES):
-            cells = (f"{w.memory_mib:.1f}/{w.open_files:.0f}" for w in windows(samples, percent))
-            print(f"  ledger, MiB/open files of {name}, p{percent}:", *cells, flush=True)
+            print(f"  ledger, {name}, p{percent}:", *windows(samples, percent), flush=True)
 
     def findings(self) -> list[str]:
         return [f"{name}: {text}" for name, each in self.samples.items() for text in growth(each)]
@@ -107,9 +115,10 @@ class Soak:
     def sample(self) -> None:
         with (self.cluster.directory / "usage.log").open("w", buffering=1) as log:
             while not self.stopping.wait(SAMPLE_EVERY_S):
-                for name, pids in self.pids.items():
-                    self.samples[name].append(measure(pids))
-                print(time.strftime("%X"), *(s[-1] for s in self.samples.values()), file=log)
+                for name, processes in self.watched.items():
+                    usage, (blocks_by_size, _) = measure(processes), live_heap.measure(processes)
+                    self.samples[name].append(usage)
+                    print(time.strftime("%X"), name, usage, dict(blocks_by_size), file=log)
 
     def transfer_to(self, index: int) -> None:
         cluster, target = self.cluster, self.changing[index]
