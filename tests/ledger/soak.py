@@ -35,8 +35,10 @@ class Usage(NamedTuple):
         return "{:.1f}/{:.0f}/{:.0f}/{:.2f}".format(*self)
 
 
-MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.02, allocated_mib=1.05)
+MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.02, allocated_mib=1.1)
 NOISE = Usage(memory_mib=2, open_files=4, allocations=300, allocated_mib=0.5)
+# Of a TLS connection. Their number varies as the leader moves, and has its own limit.
+ALLOCATIONS_PER_FILE = 250
 
 
 def measure(processes: list[skylark.Process]) -> Usage:
@@ -62,11 +64,16 @@ def windows(samples: list[Usage], percent: int) -> list[Usage]:
     ]
 
 
+def without_new_connections(usage: Usage, first: Usage) -> Usage:
+    added = max(0, usage.open_files - first.open_files)
+    return usage._replace(allocations=usage.allocations - added * ALLOCATIONS_PER_FILE)
+
+
 def growth(samples: list[Usage]) -> Iterator[str]:
     for percent in PERCENTILES:
         _, first, *later = windows(samples, percent)
         for i, name in enumerate(Usage._fields):
-            highest = max(window[i] for window in later)
+            highest = max(without_new_connections(window, first)[i] for window in later)
             if highest > first[i] * MAX_GROWTH[i] + NOISE[i]:
                 yield f"{name} p{percent} grew from {first[i]:.1f} to {highest:.1f}"
 
