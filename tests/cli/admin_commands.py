@@ -332,6 +332,7 @@ REFUSED = [
 MOVED = r"group \w+ (skips|repeats) \d+ messages? of topic Orders on b-1"
 MOVES = "group reset-offset", "group clone", "resetOffsetByTime", "skipAccumulatedMessage", "cloneGroupOffset"
 REMARKS = {
+    "timer list": "note: delay levels are not counted; 'skylark admin timer show' lists their messages",
     "topic purge {topic} --yes": "note: if this is interrupted and the topic is gone, create it with --readQueueNums 8 .*",
     "group list": "note: lag is what waits; .*",
     "topic update {topic} --read-queue-nums 3": "warning: .* 8 write queues but 3 read queues; .*",
