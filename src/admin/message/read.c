@@ -1,6 +1,7 @@
 /* Queues are read: printMsg, printMsgByQueue, consumeMessage, message tail. Nothing is committed. */
 #include "admin/message/message.h"
 #include "admin/mqadmin/mqadmin.h"
+#include "codec/lmq.h"
 #include "codec/remoting/quota_refusal.h"
 
 #include <stdlib.h>
@@ -57,7 +58,9 @@ static int by_time(const void *a, const void *b)
 {
     const struct message *x = &((const struct found *)a)->message, *y = &((const struct found *)b)->message;
     if (x->store_ms != y->store_ms) return x->store_ms > y->store_ms ? 1 : -1;
-    if (x->queue_id != y->queue_id) return x->queue_id - y->queue_id;
+    int32_t by_queue = ((const struct found *)a)->read_queue_id - ((const struct found *)b)->read_queue_id;
+    if (by_queue) return by_queue;
+    if (x->queue_id != y->queue_id) return (x->log_offset > y->log_offset) - (x->log_offset < y->log_offset);   /* a light queue */
     return (x->queue_offset > y->queue_offset) - (x->queue_offset < y->queue_offset);
 }
 
@@ -107,7 +110,9 @@ static bool has_tag(const struct message *m, struct slice expression)
 
 static bool is_wanted(const struct reading *g, const struct reader *r, const struct message *m)
 {
-    return (g->tail || m->queue_offset < r->end) && m->store_ms >= g->begin_ms && m->store_ms <= g->end_ms && has_tag(m, g->expression);
+    /* The record of a light queue has the offset of its parent topic's queue. */
+    bool is_in_range = g->tail || name_is_lmq(g->topic) || m->queue_offset < r->end;
+    return is_in_range && m->store_ms >= g->begin_ms && m->store_ms <= g->end_ms && has_tag(m, g->expression);
 }
 
 static void keep_wanted(struct job *j, struct reading *g, struct reader *r, struct slice body)
