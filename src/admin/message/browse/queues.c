@@ -7,6 +7,7 @@
 #include "admin/message/browse/browse.h"
 
 #include "base/clamped.h"
+#include "codec/lmq.h"
 
 #include <assert.h>
 
@@ -356,5 +357,11 @@ static void take_queues(struct job *j)
 void browse_queues(struct job *j)
 {
     const struct browse *b = j->state;
+    /* Cursors go by the records' own offsets, which are those of the parent topic. */
+    if (name_is_lmq(b->scan.topic)) {
+        job_fail(j, err_new(ERR_USAGE, "a light queue cannot be browsed; read it with 'skylark "
+                                       "admin printMsg', or browse its parent topic"));
+        return;
+    }
     job_ask_all_offsets(j, b->scan.topic, take_queues);
 }
