@@ -73,8 +73,6 @@ def growth(samples: list[Usage]) -> Iterator[str]:
     for percent in PERCENTILES:
         _, first, *later = windows(samples, percent)
         for i, name in enumerate(Usage._fields):
-            if name == "allocated_mib" and percent != min(PERCENTILES):
-                continue  # Its peaks are buffers in use, and a leak raises the lower level too.
             highest = max(without_new_connections(window, first)[i] for window in later)
             if highest > first[i] * MAX_GROWTH[i] + NOISE[i]:
                 yield f"{name} p{percent} grew from {first[i]:.1f} to {highest:.1f}"
