@@ -49,6 +49,8 @@ err_t backup_list_checked(const struct backup_source *source, backup_list_done *
 #define BACKUP_FORWARDERS "forwarders"
 #define RESTORED_FORWARDERS_KEY "forwarders="
 #define RESTORED_EARLIER_KEY "earlierForwarders="
+/* The line of the mark that has the operator's `repeat_from_ms`. */
+#define RESTORED_REPEAT_FROM_KEY "repeatFrom="
 /* The line of the mark that has the point of an unattended restore. */
 #define RESTORED_UNATTENDED_KEY "unattendedPoint="
 

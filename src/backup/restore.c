@@ -121,6 +121,8 @@ static err_t write_mark(struct restore *r)
     if (r->earlier.is_needed) {
         put_line(&text, RESTORED_FORWARDERS_KEY, backup_files_get(&r->files, BACKUP_FORWARDERS));
         put_line(&text, RESTORED_EARLIER_KEY, buf_slice(&r->earlier.forwarders));
+        if (r->options.repeat_from_ms)
+            buf_printf(&text, RESTORED_REPEAT_FROM_KEY "%" PRId64 "\n", r->options.repeat_from_ms);
     }
     buf_printf(&text, "logEnd=%" PRId64 "\n" RESTORED_IDENTITY_KEY, r->search.found.log_end);
     backup_identity_encode(&identity, &text);

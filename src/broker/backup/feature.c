@@ -49,7 +49,12 @@ static err_t apply_mark(struct broker_backup *backup, const char *mark)
     int64_t journal_offset = repeats_journal_offset(&backup->repeats);
     if (forwarders.n)
         e = repeats_plan(forwarders, find_value(mark, RESTORED_EARLIER_KEY), &backup->repeats);
-    if (journal_offset) repeats_set_journal_offset(&backup->repeats, journal_offset);
+    /* The receivers' newest points have all before the saved offset. Only the operator knows that
+     * one was restored to an earlier point. */
+    int64_t earlier_offset = repeats_journal_offset(&backup->repeats);
+    if (find_value(mark, RESTORED_REPEAT_FROM_KEY).n && earlier_offset < journal_offset)
+        journal_offset = earlier_offset;
+    repeats_set_journal_offset(&backup->repeats, journal_offset);
     repeats_expect_moved(&backup->repeats);
     if (!e) backup->identity = restored;
     return e;

@@ -20,6 +20,7 @@
 #include "meta/spec.h"
 #include "store/hold.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RETRY_MS = 1000, RULE_POLL_MS = 10, RULE_WAIT_MS = 60000, REFUSED_BYTES_MAX = 16 << 20 };
@@ -356,6 +357,15 @@ static void step(void *ctx)
 
 /* --- for the feature --- */
 
+static void report_expired(struct broker *b, int64_t offset)
+{
+    int64_t expired = store_min_offset(b->store, MOVE_JOURNAL_TOPIC, 0) - offset;
+    if (expired > 0)
+        log_warn("drain.not_moved kind=restored records=%" PRId64 " text=\"the oldest moves have "
+                 "left the commit log, and cannot be repeated\"",
+                 expired);
+}
+
 void moved_start(struct broker *b)
 {
     struct broker_backup *backup = feature_backup(b);
@@ -369,7 +379,10 @@ void moved_start(struct broker *b)
     *backup->replay = (struct move_replay){b, offset, end, .fetch = {.done = on_fetched}};
     backup->replay->is_restored = map_get(&backup->repeats, SLICE(BACKUP_MOVED));
     backup->replay->started_ms = tasks_mono_ms(b->tasks);
-    if (backup->replay->is_restored) repeats_list_positions(b, &backup->replay->rule_starts);
+    if (backup->replay->is_restored) {
+        repeats_list_positions(b, &backup->replay->rule_starts);
+        report_expired(b, offset);
+    }
     timer_init(&backup->replay->step, step, backup->replay);
     timer_start(b->tasks, &backup->replay->step, 0);
 }

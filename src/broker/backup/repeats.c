@@ -129,7 +129,7 @@ void repeats_expect_moved(struct map *ranges)
 int64_t repeats_journal_offset(const struct map *ranges)
 {
     const struct range *range = map_get(ranges, JOURNAL_RANGE);
-    return range ? range->from : 0;
+    return range && !range->from_start ? range->from : 0;
 }
 
 void repeats_set_journal_offset(struct map *ranges, int64_t offset)
@@ -236,8 +236,10 @@ void repeats_collect(struct broker *b, struct backup_files *out)
 {
     struct map backlogs = MAP_EMPTY;
     struct buf text = BUF_EMPTY;
+    int64_t journal_offset = repeats_journal_offset(&feature_backup(b)->repeats);
     each_forwarding(b, add_backlog, &backlogs);
     copy_resets(&feature_backup(b)->repeats, &backlogs);
+    if (journal_offset) repeats_set_journal_offset(&backlogs, journal_offset);
     repeats_encode(&backlogs, SLICE(""), &text);
     backup_files_set(out, BACKUP_FORWARDERS, buf_slice(&text));
     buf_done(&text);

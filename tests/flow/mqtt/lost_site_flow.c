@@ -17,6 +17,7 @@ enum { SETTLE_MS = 10000, OVERDUE_MS = 45000, DELAY_MS = 150000 };
 static struct fake_bucket_link bucket;
 static struct seal_keys keys;
 static bool is_a_failing, is_b_failing, is_b_alone;
+static int64_t b_point_ms; /* B is restored to this time, and A repeats from it; 0: the newest. */
 
 static bool admits(void *ctx, const struct object_call *call)
 {
@@ -67,6 +68,7 @@ static struct managed *start(int size)
 static void free_bucket(void)
 {
     is_b_alone = false;
+    b_point_ms = 0;
     fake_bucket_free(bucket.bucket);
     flow_objects = (struct object_store_options){0};
 }
@@ -84,6 +86,8 @@ static void begin_restore(void *ctx)
         .source = {sim_fs_disk(r->flow.disk), rpc_tasks(r->cluster->client_loop), flow_objects,
                    &keys, "DefaultCluster", r->group == A ? "broker-a" : "broker-b"},
         .root = "/store",
+        .time_ms = r->group == B ? b_point_ms : 0,
+        .repeat_from_ms = r->group == A ? b_point_ms : 0,
         .takes_over = true,
         .seed = random_u64(sim_random(r->cluster->sim)),
         .done = on_restored,
@@ -191,6 +195,50 @@ TEST(lost_site, timers_go_to_another_group_if_the_sender_has_given_their_topic_u
     free_bucket();
 }
 
+/* --- a receiver that is restored to an earlier point --- */
+
+static void choose_point_of_b(struct managed *m)
+{
+    kinds_send(m, B, "copies", 0, "marker");
+    sim_run_for(m->sim, SETTLE_MS);
+    b_point_ms = tasks_wall_ms(rpc_tasks(m->client_loop));
+    sim_run_for(m->sim, SETTLE_MS);
+}
+
+static void drain_timer(struct managed *m, const char *body)
+{
+    EXPECT_EQ(flow_send(managed_flow(m, A), "t", 0, "TIMER_DELAY_SEC=300", body).code, 0);
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    retiring_await(m, A, DRAIN_DRAINED);
+}
+
+static void repeat_finished_drain(int size, bool has_earlier_drain)
+{
+    struct managed *m = start(size);
+    struct tasks *clock = rpc_tasks(m->client_loop);
+    if (has_earlier_drain) {
+        drain_timer(m, "early");
+        EXPECT_EQ(retiring_cancel(m, A, A), 0);
+        managed_settle(m);
+    }
+    choose_point_of_b(m);
+    drain_timer(m, "late");
+    lose_disks_and_restore(m);
+    retiring_await(m, A, DRAIN_DRAINED);
+    while (!count_messages(m, B, "t", "late") && tasks_wall_ms(clock) < b_point_ms + 3 * DELAY_MS)
+        sim_run_for(m->sim, SETTLE_MS);
+    EXPECT_EQ(count_messages(m, B, "t", "early"), has_earlier_drain);
+    EXPECT_EQ(count_messages(m, B, "t", "late"), 1);
+    managed_free(m);
+    free_bucket();
+}
+
+TEST(lost_site, a_finished_drain_is_repeated_from_the_given_time)
+{
+    repeat_finished_drain(1, false);
+    repeat_finished_drain(3, true);
+}
+
 /* --- rules --- */
 
 static struct managed *start_with_copy(void)
@@ -223,6 +271,18 @@ TEST(lost_site, the_copy_of_an_unchanged_rule_comes_back_once)
 TEST(lost_site, the_copy_of_a_deleted_rule_comes_back)
 {
     struct managed *m = start_with_copy();
+    kinds_change(m, A, REQUEST_DELETE_BRIDGE, "kind=rule;name=r", NULL);
+    expect_copy_and_free(m);
+}
+
+TEST(lost_site, the_backed_up_copy_of_a_deleted_rule_is_repeated_from_the_given_time)
+{
+    struct managed *m = start(1);
+    kinds_change(m, A, REQUEST_PUT_BRIDGE, "kind=rule;action=create;name=r",
+                 "{\"topic\":\"t\",\"targetTopic\":\"copies\"}");
+    choose_point_of_b(m);
+    kinds_send(m, A, "t", 0, "order");
+    sim_run_for(m->sim, SETTLE_MS);
     kinds_change(m, A, REQUEST_DELETE_BRIDGE, "kind=rule;name=r", NULL);
     expect_copy_and_free(m);
 }
