@@ -15,8 +15,10 @@ from release.cluster_state import DRAIN_BROKER_GROUP, start_group
 from release.fixed_site import PORTS, Site, resume
 from release.move_state import restore
 from release.outbox_state import is_on_disk
+from release.tier_state import CLEANING
 
 RETRY, HAND_OVER = "retried-order", '"moved":true'
+RUNTIME_INFO = 28
 
 
 def start_groups(site: Site) -> None:
@@ -70,3 +72,15 @@ def check(binary: Path, directory: Path, expected: dict) -> None:
     site.gateway("mqttBrokerName=b")
     assert mqtt_site.payloads(resume("reader", site.user).drain()) == [b"queued"]
     skylark.wait_for("the retry", lambda: RETRY in site.bodies("%RETRY%billing"), every=0.1)
+
+
+def check_hold(binary: Path, directory: Path, expected: dict) -> None:
+    """The backup of a ends amid the move, so `copiesLogOffset` keeps a log file that is due."""
+    site = Site(binary, directory)
+    restore(site, "a")
+    site.broker("a", *site.bucket_settings(), *CLEANING)
+    site.wait_for_route("Orders")
+    for _ in range(3):
+        site.put("Orders", bytes(40000), {})
+    with site.connect(PORTS["a"]) as call:
+        skylark.wait_for("the hold", lambda: b"moving here" in call(RUNTIME_INFO, {})[1], every=0.1)

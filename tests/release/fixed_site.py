@@ -69,9 +69,9 @@ class Site(ClusterClient):
         now_ms = clock.now_ms()
         skylark.wait_for("a point", lambda: restorable_ms() > now_ms, 60, 0.5)
 
-    def restore(self, name: str, store: Path) -> None:
+    def restore(self, name: str, store: Path, *options: object) -> None:
         keys = [f"--set={key}" for key in (f"brokerName={name}", *self.bucket_settings())]
-        run(self.binary, "store", "restore", store, "--take-over", *keys)
+        run(self.binary, "store", "restore", store, "--take-over", *options, *keys)
 
     def put(self, topic: str, body: bytes, properties: dict, **fields: object) -> dict[str, str]:
         """Sends to broker a, and returns the fields of the reply."""
