@@ -6,6 +6,7 @@ room(admin
     account/copy.c
     account/decision.c
     account/preview.c
+    account/unknown_names.c
     account/user.c
     admin.c
     bridge/change.c

@@ -332,6 +332,8 @@ REFUSED = [
 MOVED = r"group \w+ (skips|repeats) \d+ messages? of topic Orders on b-1"
 MOVES = "group reset-offset", "group clone", "resetOffsetByTime", "skipAccumulatedMessage", "cloneGroupOffset"
 REMARKS = {
+    "createAcl -b {broker} -s User:alice -r Topic:Other -a Sub -d Allow -i 10.0.0.7": "note: topic Other does not exist on this broker.*",
+    "updateAcl -b {broker} -s User:alice -r Topic:Other -a All -d Allow": "note: topic Other does not exist on this broker.*",
     "timer list": "note: delay levels are not counted; 'skylark admin timer show' lists their messages",
     "topic purge {topic} --yes": "note: if this is interrupted and the topic is gone, create it with --readQueueNums 8 .*",
     "group list": "note: lag is what waits; .*",

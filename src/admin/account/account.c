@@ -1,6 +1,7 @@
 #include "admin/account/account.h"
 
 #include "admin/account/preview.h"
+#include "admin/account/unknown_names.h"
 #include "admin/broker/broker.h"
 #include "admin/rollout.h"
 #include "auth/explain.h"
@@ -17,6 +18,12 @@ static void show_warning(struct job *j, const struct account_change *c)
     if (text.n) outcome_text(&j->outcome, SLICE("warning"), text);
 }
 
+static void end_change(struct job *j)
+{
+    const struct account_change *c = j->state;
+    broker_end_changes(j, c->done);
+}
+
 static void on_changed(struct job *j)
 {
     const struct account_change *c = j->state;
@@ -26,7 +33,7 @@ static void on_changed(struct job *j)
             r->text = SLICE("Java brokers and Skylark up to 0.3.0 cannot add to an ACL entry; give all of its actions to 'acl update'");
     }
     show_warning(j, c);
-    broker_end_changes(j, c->done);
+    account_note_unknown_names(j, c->resources, end_change);
 }
 
 static void ask_change(struct job *j)

@@ -24,6 +24,7 @@ struct account_change {
     const char *done;
     struct slice username; /* The user who may lose rights by it; empty if none can. */
     struct slice warning;  /* About the input; may be empty. */
+    struct slice resources; /* Of the ACL entries that it writes, with commas; may be empty. */
 };
 
 /* Asks j->state, a struct account_change, of all brokers, slaves too; ends the job. */

@@ -54,6 +54,7 @@ static void set_acl(struct job *j, int32_t code, const struct header_kind *kind,
     struct account_change *c = job_take(j, sizeof *c);
     struct acl_info acl = {.policies = {policy_of(j), 1}, .subject = subject_of(j)};
     *c = (struct account_change){code, kind, header, job_encode(j, &acl_info_bean, &acl), done, .warning = check_input(j, acl.policies.items)};
+    c->resources = job_param(j, "resources");
     if (code != REQUEST_GRANT_ACL) c->username = subject_user(acl.subject);
     j->state = c;
     if (!acl.policies.items->entries.count) job_fail(j, err_new(ERR_USAGE,

@@ -104,10 +104,15 @@ void loss_warn(struct job *j)
     if (in && !in->json && j->losses) warn(j, in);
 }
 
-void loss_note(struct job *j, const char *text)
+bool loss_shows_notes(const struct job *j)
 {
     const struct invocation *in = command_line_of(j);
-    if (in && !in->json) command_complain(in, "note", text, NULL);
+    return in && !in->json;
+}
+
+void loss_note(struct job *j, const char *text)
+{
+    if (loss_shows_notes(j)) command_complain(command_line_of(j), "note", text, NULL);
 }
 
 /* --- Consent --- */

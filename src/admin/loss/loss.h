@@ -76,6 +76,8 @@ void loss_warn(struct job *j);
 
 /* Prints a note on the standard error at once, if the job has a command line without --json. */
 void loss_note(struct job *j, const char *text);
+/* Returns whether loss_note() prints, for a note that costs requests. */
+bool loss_shows_notes(const struct job *j);
 
 /* Returns whether the command's result has SHAPE_LOSSES. */
 bool loss_is_checked_by(const struct command *c);
