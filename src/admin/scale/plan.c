@@ -57,7 +57,7 @@ static enum scale_mode find_mode(const struct scale *s, const struct scale_topic
 {
     if (s->broadcasting) return SCALE_BROADCAST;
     if (c->pulling) return SCALE_PULL;
-    if (c->count[CLIENT_ALWAYS_POPS] && !c->count[CLIENT_FOLLOWS_BROKER])
+    if ((c->count[CLIENT_ALWAYS_POPS] || t->has_http_consumers) && !c->count[CLIENT_FOLLOWS_BROKER])
         return s->fifo_group ? SCALE_FIFO_POP : SCALE_POP;
     if (s->fifo_group && !c->count[CLIENT_FOLLOWS_BROKER]) return SCALE_FIFO_POP;
     return count_pop_mode(t) == t->parts.count ? SCALE_POP : SCALE_PULL;
@@ -254,9 +254,10 @@ static void describe_backlog(const struct scale_topic *t, struct buf *out)
 
 static void describe_limit(const struct scale *s, const struct scale_topic *t, struct buf *out)
 {
-    if (!t->consumers)
-        buf_put_text(out,
-                     "No consumer is connected (HTTP consumers are not counted, and always pop). ");
+    if (t->has_http_consumers)
+        buf_put_text(out, "Its consumers send no heartbeats (as over HTTP), so are not counted. ");
+    else if (!t->consumers)
+        buf_put_text(out, "No consumer is connected, or has received over HTTP in the last 60 s. ");
     if (t->mode == SCALE_POP) {
         buf_put_text(out, "Any number of consumers can help.");
         return;

@@ -84,6 +84,7 @@ struct scale_topic {
     struct topic_layout *layout;
     struct order_risks risks;
 
+    bool has_http_consumers; /* known only while the group has no members */
     bool has_other_groups;
     bool has_fifo_group;
     struct slice skip_risk; /* why another group may skip messages in new queues; or empty */

@@ -1,6 +1,7 @@
 /* Collects what `group scale` decides from. Every request here only reads. */
 #include "admin/scale/scale.h"
 
+#include "admin/refusals/survey.h"
 #include "admin/topic/logical.h"
 #include "admin/topic/topic.h"
 #include "base/config/properties_file.h"
@@ -45,6 +46,41 @@ struct probe {
     struct slice group;
 };
 
+/* The diagnosis counts recent HTTP consumers as a member; remoting ones add `subscribers`. */
+static bool shows_http_consumers(struct job *j, const struct reply *r)
+{
+    struct why why;
+    if (r->code) return false; /* A Java broker does not know the request. */
+    return job_read(j, r, &why_bean, &why) && why_find_fact(&why, "members") &&
+           !why_find_fact(&why, "subscribers");
+}
+
+static void on_diagnoses(struct job *j)
+{
+    const struct scale *s = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        struct scale_topic *t = (struct scale_topic *)r->tag;
+        t->has_http_consumers |= shows_http_consumers(j, r);
+    }
+    s->next(j);
+}
+
+/* HTTP consumers are in no connection list. The answer for one queue covers its whole topic. */
+static void ask_diagnoses(struct job *j)
+{
+    const struct scale *s = j->state;
+    for (size_t i = 0; !s->members.count && i < s->topics.count; i++) {
+        const struct scale_topic *t = &s->topics.items[i];
+        struct why_queue_header *h = job_take(j, sizeof *h);
+        *h = (struct why_queue_header){.consumer_group = s->group, .topic = t->name};
+        struct request r = {.code = REQUEST_WHY_QUEUE, .kind = &why_queue_kind, .header = h};
+        for (size_t k = 0; k < t->parts.count; k++)
+            job_ask(j, &t->parts.items[k].broker->address, &r, t);
+    }
+    job_wait(j, on_diagnoses);
+}
+
 static void read_layout(struct job *j, struct scale_topic *t, struct reply *const *replies)
 {
     for (size_t i = 0; i < t->parts.count; i++) {
@@ -61,7 +97,7 @@ static void on_layouts(struct job *j)
     const struct scale *s = j->state;
     for (size_t i = 0, at = 0; i < s->topics.count; at += s->topics.items[i++].parts.count)
         read_layout(j, &s->topics.items[i], j->replies.list.items + at);
-    s->next(j);
+    ask_diagnoses(j);
 }
 
 static void ask_layouts(struct job *j)
