@@ -334,7 +334,8 @@ static const struct {
      "               proxy, mqbroker, mqnamesrv or mqproxy.\n"
      "  --data DIR   The server's --data option, if it has one.\n"
      "  --probe      Put, get, list and delete a temporary object in the bucket or directory\n"
-     "               of the tier and the backup, and show how the server is used.\n\n"
+     "               of the tier and the backup, and show how the server is used. Check that\n"
+     "               backupKeyFile opens the backup and the tier that are already there.\n\n"
      "Examples:\n  skylark config check broker.conf --for broker\n  skylark config check rmq-proxy.json --for proxy\n\n"
      "Exit status: 0 valid, 1 errors found, 2 usage error.\n", true, run_check},
 };

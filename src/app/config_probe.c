@@ -1,5 +1,6 @@
 #include "app/config_probe.h"
 
+#include "backup/key_probe.h"
 #include "base/log.h"
 #include "net/loop.h"
 #include "object_store/names.h"
@@ -27,6 +28,26 @@ static void on_tested(void *ctx, err_t e, struct slice found)
     real_loop_stop(probe->loop);
 }
 
+static void on_keys_probed(void *ctx, err_t e)
+{
+    struct shard_probe *probe = ctx;
+    probe->error = e;
+    real_loop_stop(probe->loop);
+}
+
+static err_t probe_keys(struct shard_probe *probe, const struct config *config, const char *name,
+                        struct object_store_options options)
+{
+    struct seal_keys keys;
+    struct backup_source source = {fs_real(), &probe->loop->tasks,    options,
+                                   &keys,     config->broker.cluster, name};
+    err_t e = seal_keys_load(source.fs, config->store.backup_key_file, &keys);
+    if (!e) e = key_probe_start(&source, on_keys_probed, probe);
+    if (!e) real_loop_run(probe->loop);
+    seal_keys_wipe(&keys);
+    return e;
+}
+
 static err_t probe_shard(const struct config *config)
 {
     char key[OBJECT_KEY_BYTES], host[HOST_NAME_MAX_TEXT];
@@ -42,6 +63,7 @@ static err_t probe_shard(const struct config *config)
     if (e) return e;
     e = object_self_test(&options, fs_real(), &probe.loop->tasks, key, on_tested, &probe);
     if (!e) real_loop_run(probe.loop);
+    if (!e && !probe.error) e = probe_keys(&probe, config, name, options);
     real_loop_free(probe.loop);
     return e ? e : probe.error;
 }

@@ -14,6 +14,7 @@ room(backup
     health.c
     join.c
     key_check.c
+    key_probe.c
     list.c
     lookup.c
     restore.c

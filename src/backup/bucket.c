@@ -220,8 +220,14 @@ void bucket_cancel(struct bucket *bucket)
 
 err_t bucket_open(const struct backup_source *source, int attempts, struct bucket **out)
 {
-    struct object_store *objects;
     if (!source->keys->count) return err_new(ERR_CONFIG, "a backup needs a key: set backupKeyFile");
+    return bucket_open_with_any_keys(source, attempts, out);
+}
+
+err_t bucket_open_with_any_keys(const struct backup_source *source, int attempts,
+                                struct bucket **out)
+{
+    struct object_store *objects;
     err_t e = object_store_open(&source->objects, source->fs, source->tasks, &objects);
     if (e) return e;
     struct bucket *bucket = must_alloc(sizeof *bucket);

@@ -41,6 +41,9 @@ struct bucket_request {
 
 /* `attempts` limits the tries of each request; 0 means no limit. Errors: CONFIG. */
 err_t bucket_open(const struct backup_source *source, int attempts, struct bucket **out) MUST_CHECK;
+/* As bucket_open(), but the source may have no keys. Do not upload through it. */
+err_t bucket_open_with_any_keys(const struct backup_source *source, int attempts,
+                                struct bucket **out) MUST_CHECK;
 /* Cancels all requests. NULL is fine. */
 void bucket_close(struct bucket *bucket);
 

@@ -30,6 +30,14 @@ bool tier_inventory_connects(const struct tier_inventory *inventory, struct tier
 void tier_inventory_manifest_key(const struct tier_inventory *inventory,
                                  struct tier_position position, char out[static OBJECT_KEY_BYTES]);
 
+/* Writes the prefix of all lineages. `group` is from object_group_prefix(). */
+void tier_inventory_prefix(const char *group, char out[static OBJECT_KEY_BYTES]);
+/* Writes the prefix of a lineage's manifests. Returns false if the listed prefix is no lineage. */
+bool tier_inventory_manifests_prefix(const char *group, const char *listed,
+                                     char out[static OBJECT_KEY_BYTES]);
+/* Returns whether a listed key is that of a manifest. */
+bool tier_inventory_is_manifest(const char *group, const char *key);
+
 /* Replaces a sealed manifest with its segments. Thread: any. Errors: CORRUPT, CONFIG,
  * NOT_SUPPORTED. */
 err_t tier_inventory_open_manifest(const struct seal_keys *keys, const char *key,

@@ -90,6 +90,25 @@ void tier_inventory_manifest_key(const struct tier_inventory *inventory,
     tier_key_of_manifest(inventory->group, position, out);
 }
 
+void tier_inventory_prefix(const char *group, char out[static OBJECT_KEY_BYTES])
+{
+    tier_key_of_group(group, out);
+}
+
+bool tier_inventory_manifests_prefix(const char *group, const char *listed,
+                                     char out[static OBJECT_KEY_BYTES])
+{
+    struct tier_key parsed = tier_key_parse(group, listed);
+    if (parsed.kind != KEY_LINEAGE) return false;
+    tier_key_in_lineage(group, parsed.id.lineage, TIER_MANIFESTS, out);
+    return true;
+}
+
+bool tier_inventory_is_manifest(const char *group, const char *key)
+{
+    return tier_key_parse(group, key).kind == KEY_MANIFEST;
+}
+
 err_t tier_inventory_open_manifest(const struct seal_keys *keys, const char *key,
                                    struct buf *object)
 {
