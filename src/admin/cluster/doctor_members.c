@@ -102,14 +102,46 @@ static bool has_managed_peer(const struct census *census, const struct census_le
     return false;
 }
 
+/* Only the replicas of failover groups report on etcd. */
+static bool uses_etcd(const struct census *census, const struct census_leader *leader)
+{
+    for (size_t i = 0; i < census->etcd->views.count; i++) {
+        if (slice_eq(census->etcd->views.items[i].replica, leader->broker.address)) return true;
+    }
+    return false;
+}
+
+/* Adoption follows the upgrade, and is refused while a replica is down. Both have their rows. */
+static bool is_ready_for_adoption(struct job *job)
+{
+    const struct census *census = job->census;
+    for (size_t i = 0; i < census->members.count; i++) {
+        const struct census_member *member = &census->members.items[i];
+        const struct cluster_member *facts = &member->facts;
+        if (census_version_note(job, member).n) return false;
+        if (facts->kind == MEMBER_BROKER && (facts->state != MEMBER_UP || !facts->version.n))
+            return false;
+    }
+    return true;
+}
+
+static void check_adoption(struct job *job, const struct census_leader *leader)
+{
+    const char *finding = NULL;
+    if (has_managed_peer(job->census, leader))
+        finding = "it keeps its own, while other groups share theirs";
+    else if (uses_etcd(job->census, leader) && is_ready_for_adoption(job))
+        finding = "it keeps its own, because the cluster has not been adopted into etcd";
+    if (finding)
+        doctor_put(job, VERDICT_LOOK, "definitions", leader->broker.name, slice_text(finding),
+                   "skylark admin cluster adopt --dry-run; then skylark admin cluster adopt");
+}
+
 static void check_leader(struct job *job, const struct census_leader *leader)
 {
     const struct definitions_report *report = &leader->report;
     struct slice name = leader->broker.name;
-    if (report->mode == DEFINITIONS_MODE_ADOPTABLE && has_managed_peer(job->census, leader))
-        doctor_put(job, VERDICT_LOOK, "definitions", name,
-                   SLICE("it keeps its own, while other groups share theirs"),
-                   "skylark admin cluster adopt --dry-run; then skylark admin cluster adopt");
+    if (report->mode == DEFINITIONS_MODE_ADOPTABLE) check_adoption(job, leader);
     if (!definitions_report_is_managed(report)) return;
     struct slice problem = report->problem;
     /* The leader's periodic test write finds a full etcd before any change has failed. */
