@@ -31,6 +31,7 @@ struct examination {
     bool has_lmq;               /* enableLmq is true at some broker */
     size_t most_brokers;        /* that any name server lists */
     int32_t group_limit;        /* --limit */
+    int backup_polls;           /* repeated requests for the backup's status */
     struct listings listings;   /* of the check in hand */
     struct differences *differences;
     struct slice concerns[CONCERN_COUNT]; /* the names of their checks, with commas */

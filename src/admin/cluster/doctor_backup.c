@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+enum { POLL_MS = 200, POLLS_MAX = 15 };
+
 /* The state of a broker that makes checks includes what its last verification has found. */
 static void check_points(struct job *job, const struct group_backup *group)
 {
@@ -32,6 +34,21 @@ static void check_points(struct job *job, const struct group_backup *group)
     doctor_put(job, verdict, "backup", group->name, finding, advice);
 }
 
+static void put_conflict(struct job *job, const struct group_backup *group)
+{
+    const struct backup_report *report = &group->report;
+    struct slice advice =
+        SLICE("'skylark store restore --list' shows both backups and their writers; stop one "
+              "writer, and delete its backup when you have the messages");
+    if (!report->is_copy)
+        advice = job_text(job,
+                          "%.*s. If this store started empty by mistake, restore with --lineage "
+                          "%.*s instead",
+                          SLICE_ARG(advice), SLICE_ARG(report->other_lineage));
+    doctor_put(job, report->is_copy ? VERDICT_WRONG : VERDICT_LOOK, "backup", group->name,
+               group->conflict, (const char *)advice.p);
+}
+
 static void check_group(struct job *job, const struct group_backup *group)
 {
     const struct backup_report *report = &group->report;
@@ -42,11 +59,7 @@ static void check_group(struct job *job, const struct group_backup *group)
         return;
     }
     check_points(job, group);
-    if (group->conflict.n)
-        doctor_put(job, report->is_copy ? VERDICT_WRONG : VERDICT_LOOK, "backup", group->name,
-                   group->conflict,
-                   "'skylark store restore --list' shows both backups and their writers; stop one "
-                   "writer, and delete its backup when you have the messages");
+    if (group->conflict.n) put_conflict(job, group);
     if (report->is_copy)
         doctor_put(job, VERDICT_LOOK, "backup", group->name, SLICE(BACKUP_SEPARATE_TEXT),
                    (const char *)job_text(job,
@@ -71,7 +84,33 @@ static void check_backups(struct job *job)
     doctor_differences(job);
 }
 
+/* A silent broker would delay each further round by its timeout. */
+static bool should_await_lookup(struct job *job)
+{
+    bool is_looking_up = false;
+    for (size_t i = 0; i < job->replies.list.count; i++) {
+        const struct reply *reply = job->replies.list.items[i];
+        struct backup_report report;
+        if (reply->silent) return false;
+        if (!reply->code && reply_peek(job, reply, &backup_report_bean, &report))
+            is_looking_up |= report.is_looking_up;
+    }
+    return is_looking_up;
+}
+
+/* The request makes a leader look for a second backup of its name, which a later reply reports. */
+static void on_reports(struct job *job)
+{
+    struct examination *x = job->state;
+    if (x->backup_polls++ < POLLS_MAX && should_await_lookup(job)) {
+        admin_restart_deadline(job->admin);
+        job_pause(job, POLL_MS, doctor_backup);
+    } else {
+        check_backups(job);
+    }
+}
+
 void doctor_backup(struct job *job)
 {
-    backup_survey_ask(job, REQUEST_GET_BACKUP_STATUS, check_backups);
+    backup_survey_ask(job, REQUEST_GET_BACKUP_STATUS, on_reports);
 }

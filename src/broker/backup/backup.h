@@ -49,7 +49,7 @@ void backup_tables_done(struct backup_tables *tables);
 
 /* Looks for another backup of this name, if that is due. */
 void other_lineages_step(struct broker_backup *backup);
-/* Returns the other backup that was last found, or 0, and lets the next lookup come sooner. */
+/* Returns the other backup that was last found, or 0. Starts a lookup if that is outdated. */
 int64_t other_lineages_poll(struct broker_backup *backup);
 void other_lineages_stop(struct broker_backup *backup);
 

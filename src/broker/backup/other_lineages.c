@@ -36,25 +36,34 @@ static bool was_made_as_copy(const struct backup_identity *own)
     return own->is_copy && (own->replaces || own->restored);
 }
 
+static bool may_look_up(const struct broker_backup *backup)
+{
+    const struct backup_identity *own = &backup->identity;
+    return backup->writer && !backup->lookup && own->lineage && !was_made_as_copy(own);
+}
+
+static void start_lookup(struct broker_backup *backup, int64_t now_ms)
+{
+    int64_t lineage = backup->looked_up_for = backup->identity.lineage;
+    backup->looked_up_ms = now_ms;
+    backup->lookup_due_ms = now_ms + LOOKUP_INTERVAL_MS;
+    err_t e = backup_lookup_start(&backup->source, lineage, on_looked_up, backup, &backup->lookup);
+    err_drop(e, "the writer has opened the same object store");
+}
+
 int64_t other_lineages_poll(struct broker_backup *backup)
 {
-    if (backup->looked_up_for && backup->lookup_due_ms > backup->looked_up_ms + REFRESH_MS)
-        backup->lookup_due_ms = backup->looked_up_ms + REFRESH_MS;
+    int64_t now_ms = tasks_mono_ms(backup->source.tasks);
+    bool is_outdated = !backup->looked_up_for || now_ms - backup->looked_up_ms >= REFRESH_MS;
+    if (is_outdated && may_look_up(backup)) start_lookup(backup, now_ms);
     return backup->other_lineage;
 }
 
 void other_lineages_step(struct broker_backup *backup)
 {
-    const struct backup_identity *own = &backup->identity;
-    if (!backup->writer || backup->lookup || !own->lineage || was_made_as_copy(own)) return;
+    if (!may_look_up(backup)) return;
     int64_t now_ms = tasks_mono_ms(backup->source.tasks);
     if (!backup->lookup_due_ms) backup->lookup_due_ms = now_ms + FIRST_LOOKUP_MS;
-    bool has_changed = backup->looked_up_for && backup->looked_up_for != own->lineage;
-    if (now_ms < backup->lookup_due_ms && !has_changed) return;
-    backup->looked_up_for = own->lineage;
-    backup->looked_up_ms = now_ms;
-    backup->lookup_due_ms = now_ms + LOOKUP_INTERVAL_MS;
-    err_t e =
-        backup_lookup_start(&backup->source, own->lineage, on_looked_up, backup, &backup->lookup);
-    err_drop(e, "the writer has opened the same object store");
+    bool has_changed = backup->looked_up_for && backup->looked_up_for != backup->identity.lineage;
+    if (now_ms >= backup->lookup_due_ms || has_changed) start_lookup(backup, now_ms);
 }

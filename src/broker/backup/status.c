@@ -72,6 +72,7 @@ void handle_backup_status(struct broker *b, struct call *call)
         report.is_copy = backup->identity.is_copy;
         int64_t other = other_lineages_poll(backup);
         if (other) report.other_lineage = slice_text(backup_id_text(other, other_lineage));
+        report.is_looking_up = backup->lookup;
         report.restorable_ms = status.restorable_ms;
         report.oldest_ms = status.oldest_ms;
         report.lag_ms = status.lag_ms;

@@ -25,6 +25,7 @@ static const struct bean_field report_rows[] = {
     ROW(backup_report, keys, "keys", text, NULL),
     ROW(backup_report, lag_ms, "lagMs", i64, NULL),
     ROW(backup_report, lineage, "lineage", text, NULL),
+    ROW(backup_report, is_looking_up, "lookingUp", bool, NULL),
     ROW(backup_report, oldest_ms, "oldestMs", i64, NULL),
     ROW(backup_report, is_on, "on", bool, NULL),
     ROW(backup_report, other_lineage, "otherLineage", text, NULL),

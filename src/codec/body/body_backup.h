@@ -21,6 +21,7 @@ struct backup_report {
     struct slice replay_problem;
     struct slice lineage;
     struct slice other_lineage; /* Of the same name. With is_copy, it was taken from this store. */
+    bool is_looking_up;         /* `other_lineage` is about to be renewed. */
     int64_t restorable_ms, oldest_ms;
     int64_t lag_ms, pending_bytes;
     struct slice problem;
