@@ -15,6 +15,7 @@
 #include "broker/stats/group_outcomes.h"
 
 #include "codec/handle/message_id.h"
+#include "codec/remoting/send_back.h"
 #include "codec/stored/attempts.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -70,7 +71,8 @@ static err_t admit_dead_letter(struct broker *b, struct call *call, struct slice
 static enum dead_letter_reason why_dead(const struct call *call, const struct send_back_header *h, const struct group *group,
                                         const struct message *m)
 {
-    if (h->delay_level < 0) return DEAD_AS_ASKED;
+    bool is_used_up = h->pop_time > 0 && h->max_reconsume_times == SEND_BACK_ATTEMPTS_USED_UP;
+    if (h->delay_level < 0) return is_used_up ? DEAD_TRIED_OFTEN : DEAD_AS_ASKED;
     if (group->config.retry_queues <= 0) return DEAD_NO_RETRY_QUEUE;
     int32_t max = intake_max_retries(call, group, header_has(h, send_back, max_reconsume_times) ? &h->max_reconsume_times : NULL);
     return m->reconsume_times >= max ? DEAD_TRIED_OFTEN : DEAD_NOT;

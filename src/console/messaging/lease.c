@@ -1,6 +1,7 @@
 #include "console/messaging/lease.h"
 
 #include "codec/remoting/requests.h"
+#include "codec/remoting/send_back.h"
 
 enum { LEASE_TIMEOUT_MS = 6000, DEAD_LETTER_LEVEL = -1 };
 
@@ -75,6 +76,7 @@ void lease_dead_letter(struct lease *lease, struct slice message_id)
     struct send_back_header header = {.offset = lease->handle.receipt.log_offset,
                                       .group = lease->handle.group,
                                       .delay_level = DEAD_LETTER_LEVEL,
+                                      .max_reconsume_times = SEND_BACK_ATTEMPTS_USED_UP,
                                       .origin_msg_id = message_id,
                                       .pop_time = lease->handle.receipt.pop_ms,
                                       .origin_topic = buf_slice(&texts.topic)};

@@ -2,6 +2,7 @@
 
 #include "base/clamped.h"
 #include "codec/remoting/requests.h"
+#include "codec/remoting/send_back.h"
 #include "proxy/access/inner.h"
 
 #include <stdlib.h>
@@ -131,7 +132,7 @@ static struct burial *burial_new(struct broker_peer *broker, const struct held_m
 }
 
 void consumption_bury(struct request *asker, struct broker_peer *broker, const struct held_message *m,
-                      struct slice message_id, enum burial_step awaited, rpc_done *done, void *ctx)
+                      struct slice message_id, bool is_used_up, enum burial_step awaited, rpc_done *done, void *ctx)
 {
     enum { TO_DEAD_LETTERS = -1 };
     struct burial *b = burial_new(broker, m);
@@ -142,7 +143,8 @@ void consumption_bury(struct request *asker, struct broker_peer *broker, const s
     pop_topic_name(m->handle.kind, m->group, m->topic, &topic);
     struct send_back_header h = {
         .offset = m->handle.log_offset, .group = m->group, .delay_level = TO_DEAD_LETTERS, .origin_msg_id = message_id,
-        .origin_topic = buf_slice(&topic), .max_reconsume_times = 0, .pop_time = m->handle.pop_ms,
+        .origin_topic = buf_slice(&topic), .pop_time = m->handle.pop_ms,
+        .max_reconsume_times = is_used_up ? SEND_BACK_ATTEMPTS_USED_UP : 0,
     };
     header_set(&h, send_back, pop_time);
     header_set(&h, send_back, max_reconsume_times);

@@ -37,9 +37,10 @@ bool consumption_is_bad_handle(const struct frame *reply);
 /* Which reply of a burial the caller waits for. A failure to store is reported in both cases. */
 enum burial_step { BURIAL_STORED, BURIAL_ACKNOWLEDGED };
 /* Stores the message as a dead letter, then acknowledges it. `asker` is the request that has
- * brought the handle; NULL if the handle is the proxy's own. */
+ * brought the handle; NULL if the handle is the proxy's own. `is_used_up` says that the message
+ * has had all its attempts, which becomes the letter's reason. */
 void consumption_bury(struct request *asker, struct broker_peer *b, const struct held_message *m, struct slice message_id,
-                      enum burial_step awaited, rpc_done *done, void *ctx);
+                      bool is_used_up, enum burial_step awaited, rpc_done *done, void *ctx);
 /* The handle after a change, from the broker's reply; appended. Errors: FIELD. */
 err_t consumption_changed_handle(const struct held_message *m, const struct frame *reply, struct buf *out) MUST_CHECK;
 

@@ -28,7 +28,8 @@ static void bury(struct request *r)
 {
     const struct v2_forward_message_to_dead_letter_queue_request *q = r->in;
     struct forwarding *f = r->state;
-    consumption_bury(f->borrowed ? NULL : r, f->broker, &f->message, q->message_id, BURIAL_STORED, on_reply, r);
+    bool is_used_up = q->max_delivery_attempts > 0 && q->delivery_attempt >= q->max_delivery_attempts;
+    consumption_bury(f->borrowed ? NULL : r, f->broker, &f->message, q->message_id, is_used_up, BURIAL_STORED, on_reply, r);
 }
 
 /* --- the record behind a client's handle --- */

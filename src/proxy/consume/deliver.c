@@ -174,7 +174,7 @@ void delivery_drop(struct delivery *d, void (*done)(void *ctx), void *ctx)
     for (size_t i = 0; i < d->drop_count; i++) {
         const struct dropped *x = &d->drops[i];
         if (x->dead_letter) {
-            consumption_bury(NULL, d->from, &x->message, x->message_id, BURIAL_ACKNOWLEDGED, on_reply, d);
+            consumption_bury(NULL, d->from, &x->message, x->message_id, true, BURIAL_ACKNOWLEDGED, on_reply, d);
         } else {
             consumption_ack(d->from, &x->message, on_reply, d);
         }

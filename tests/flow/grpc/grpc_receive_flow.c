@@ -1,5 +1,6 @@
 /* ReceiveMessage and what follows it: AckMessage, ChangeInvisibleDuration, ForwardMessageToDeadLetterQueue.
  * Facts: docs/internals/protocol/grpc.md 8, 9, docs/internals/protocol/pop.md 9 */
+#include "codec/stored/properties.h"
 #include "flow/grpc/grpc_world.h"
 
 #include <stdio.h>
@@ -501,6 +502,36 @@ TEST(grpc_dead_letter, a_message_delivered_too_often_is_buried_by_itself)
     EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_MESSAGE_NOT_FOUND);   /* there would be a third one */
     EXPECT(world_pull(w, 0, "%DLQ%g", 0, 0, &dead));
     EXPECT_TEXT(dead.body, "doomed");
+    EXPECT_TEXT(properties_get(dead.properties, SLICE("DLQ_REASON")), "tried as often as the group may");
+    EXPECT_EQ(dead.reconsume_times, 3);
+    grpc_world_stop(w);
+}
+
+TEST(grpc_dead_letter, the_reason_follows_the_attempts_that_the_client_reports)
+{
+    static const struct { int32_t attempt, attempts_max; const char *reason; } cases[] = {
+        {3, 3, "tried as often as the group may"},
+        {2, 3, "the consumer asked for it"},
+        {0, 0, "the consumer asked for it"},
+    };
+    struct grpc_world *w = grpc_world_simple();
+    world_topic(w, "Plain", 1, "");
+    begin_group(w, "c", "g", "Plain");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct message dead;
+        send(w, "Plain", "doomed");
+        struct v2_receive_message_request receive = world_receive_request(w, "g", "Plain");
+        const struct v2_message *m = world_receive(w, "c", &receive).messages[0];
+        struct v2_forward_message_to_dead_letter_queue_request q = {
+            .group = world_name(w, "g"), .topic = m->topic, .receipt_handle = m->system_properties->receipt_handle,
+            .delivery_attempt = cases[i].attempt, .max_delivery_attempts = cases[i].attempts_max,
+        };
+        EXPECT_EQ(WORLD_CALL(w, "c", "ForwardMessageToDeadLetterQueue", forward_message_to_dead_letter_queue, &q)->status->code, V2_CODE_OK);
+        sim_run_for(w->sim, 500);
+        EXPECT(world_pull(w, 0, "%DLQ%g", 0, (int64_t)i, &dead));
+        EXPECT_TEXT(properties_get(dead.properties, SLICE("DLQ_REASON")), cases[i].reason);
+        EXPECT_EQ(dead.reconsume_times, 1);
+    }
     grpc_world_stop(w);
 }
 
