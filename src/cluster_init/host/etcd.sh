@@ -1,5 +1,8 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2034,SC2154
 # etcd's members and access control. No password appears on a command line.
+
+# During a take-in, the files that all hosts need. $files_key/HOST has those that a host can read.
+files_key=/skylark-init/files
 
 # etcd_as USER:PASSWORD ARGUMENT...: asks the member on $peer, or else this host's.
 etcd_as() (
