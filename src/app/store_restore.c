@@ -6,6 +6,7 @@
 #include "app/shard_names.h"
 #include "backup/backup.h"
 #include "base/log.h"
+#include "base/printable.h"
 #include "net/loop.h"
 #include "store/backup.h"
 #include "store/copies.h"
@@ -365,6 +366,18 @@ static void warn_of_root_files(const char *directory)
             (unsigned)info.st_uid, (unsigned)info.st_uid, (unsigned)info.st_gid, directory);
 }
 
+/* Their journals count this group's newest point as safe, so only the operator can tell them. */
+static void warn_of_other_groups(const struct restore_options *o, const struct backup_point *point)
+{
+    char text[TIME_TEXT_MAX];
+    if (!o->takes_over || (!o->time_ms && !o->point)) return;
+    fprintf(stderr,
+            "skylark store restore: warning: if the cluster has other broker groups, this store "
+            "lacks what their drains and rules passed to it after its point. Restore them to the "
+            "same time, or with --repeat-from %s\n",
+            time_text(point->time_ms, text));
+}
+
 static void on_restored(void *ctx, err_t e, int64_t lineage, const struct backup_point *point)
 {
     struct restore_call *c = ctx;
@@ -372,6 +385,7 @@ static void on_restored(void *ctx, err_t e, int64_t lineage, const struct backup
     c->step = NULL;
     if (!e) print_restored(c, lineage, point);
     if (!e) warn_of_root_files(c->options.root);
+    if (!e) warn_of_other_groups(&c->options, point);
     bool has_more = !e && c->shard++ < c->last_shard;
     if (has_more) e = restore_shard(c);
     if (e || !has_more) end_call(c, e);

@@ -58,7 +58,8 @@ static void try_record(struct slice record)
     FUZZ_EXPECT(excerpt_next(&rest, &cut, &body_bytes) && !rest.n);
     FUZZ_EXPECT((size_t)body_bytes == whole.body.n && cut.body.n == whole.body.n / 2);
     FUZZ_EXPECT(slice_eq(cut.topic, whole.topic) && slice_eq(cut.properties, whole.properties));
-    FUZZ_EXPECT(copy_is_of_topic(&cut, copy_destination(&cut)) && copy_timer_due_ms(&cut) >= 0);
+    FUZZ_EXPECT(copy_is_of_topic(&cut, copy_destination(&cut)) &&
+                copy_timer_due_ms(&cut, 1000) >= 0);
     buf_done(&excerpt);
 }
 

@@ -182,8 +182,11 @@ static void ask_send(struct job *j)
                     SLICE_ARG(job_param(j, "broker")));
     struct writable_queue chosen = {.id = s.queue_id, .layout_version = route_layout_version(&j->route, false)};
     if (b) chosen.broker = *b;
-    if (!e && !param_has(j->params, "broker"))
+    if (!e && !param_has(j->params, "broker")) {
         e = writable_choose(&j->route, s.topic, job_param(j, "messageGroup"), &chosen);
+        if (admin_options(j->admin)->broker.p && j->brokers.list.count > 1 && !send->retries)
+            loss_note(j, "-b ADDR does not choose among the topic's brokers; use --broker NAME");
+    }
     s.queue_id = chosen.id;
     s.layout_version = chosen.layout_version;
     if (e) {

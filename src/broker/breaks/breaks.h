@@ -44,8 +44,11 @@ bool breaks_was_deleted(const struct broker *b, struct slice topic, int64_t log_
 /* Returns false if breaks_drop_leftover() would keep every message. */
 bool breaks_may_have_leftovers(const struct broker *b);
 
-/* Returns whether a stored record that is bound for `topic` belongs to a deleted topic. That is
- * logged, and the caller must not deliver it. `kind` names the sort of message in the log. */
+/* Returns whether a stored record that is bound for `topic` belongs to a deleted topic. */
+bool breaks_is_leftover(const struct broker *b, const struct message *stored, struct slice topic);
+
+/* As breaks_is_leftover(), but that is logged, and the caller must not deliver the record. `kind`
+ * names the sort of message in the log. */
 bool breaks_drop_leftover(const struct broker *b, const struct message *stored, struct slice topic,
                           const char *kind);
 

@@ -46,24 +46,35 @@ bool breaks_is_former_group(const struct broker *b, struct slice topic, struct s
     return deletion && map_get(&deletion->former_groups, group);
 }
 
+/* Returns the topic to which the producer sent a record that is bound for `topic`. */
+static struct slice find_sent_topic(const struct message *stored, struct slice topic)
+{
+    if (!topic_name_is_retry(topic)) return topic;
+    bool is_first_attempt =
+        !topic_name_is_retry(stored->topic) && !topic_name_is_system(stored->topic);
+    return is_first_attempt ? stored->topic
+                            : properties_get(stored->properties, SLICE("RETRY_TOPIC"));
+}
+
+bool breaks_is_leftover(const struct broker *b, const struct message *stored, struct slice topic)
+{
+    if (usually(!breaks_may_have_leftovers(b))) return false;
+    struct slice sent_to = find_sent_topic(stored, topic);
+    /* A topic that was only taken off this broker is still owed its retries. */
+    if (topic_name_is_retry(topic) && (!sent_to.n || !topics_find(b->topics, sent_to)))
+        return false;
+    const struct topic_break *deletion = find_deletion(b, sent_to);
+    /* The time protects records of a broker that does not know the file, and has reused offsets. */
+    return deletion && stored->log_offset < deletion->log_offset &&
+           stored->store_ms <= deletion->at_ms;
+}
+
 bool breaks_drop_leftover(const struct broker *b, const struct message *stored, struct slice topic,
                           const char *kind)
 {
-    if (usually(!breaks_may_have_leftovers(b))) return false;
-    if (topic_name_is_retry(topic)) {
-        bool is_first_attempt =
-            !topic_name_is_retry(stored->topic) && !topic_name_is_system(stored->topic);
-        topic = is_first_attempt ? stored->topic
-                                 : properties_get(stored->properties, SLICE("RETRY_TOPIC"));
-        /* A topic that was only taken off this broker is still owed its retries. */
-        if (!topic.n || !topics_find(b->topics, topic)) return false;
-        kind = "retry";
-    }
-    const struct topic_break *deletion = find_deletion(b, topic);
-    /* The time protects records of a broker that does not know the file, and has reused offsets. */
-    if (!deletion || stored->log_offset >= deletion->log_offset ||
-        stored->store_ms > deletion->at_ms)
-        return false;
+    if (!breaks_is_leftover(b, stored, topic)) return false;
+    if (topic_name_is_retry(topic)) kind = "retry";
+    topic = find_sent_topic(stored, topic);
     struct slice key = properties_get(stored->properties, SLICE("UNIQ_KEY"));
     log_warn("message.of_deleted_topic topic=\"%.*s\" kind=%s key=\"%.*s\" log_offset=%" PRId64
              " text=\"the message is dropped, because its topic was deleted after it was sent\"",

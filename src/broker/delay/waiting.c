@@ -5,6 +5,7 @@
  * searched until it has given enough rows, so that other topics' messages hide none.
  */
 #include "auth/guard.h"
+#include "broker/breaks/breaks.h"
 #include "broker/delay/levels.h"
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
@@ -184,6 +185,7 @@ static struct slice copy_property(struct listing *l, const struct message *m, co
 static void add_row(struct listing *l, const struct candidate *c, const struct message *m)
 {
     char id[MESSAGE_ID_TEXT];
+    int64_t precision_ms = l->broker->cfg->store.timer_tick_ms;
     struct waiting_message *row = arena_list_add(&l->arena, (void **)&l->list.messages.items,
                                                  &l->list.messages.count, sizeof *row);
     if (!row) return;
@@ -194,7 +196,7 @@ static void add_row(struct listing *l, const struct candidate *c, const struct m
                                 slice_of(id, offset_id_format(&m->store_host, m->log_offset, id))),
         .tags = copy_property(l, m, "TAGS"),
         .keys = copy_property(l, m, "KEYS"),
-        .due_ms = c->kind == CANDIDATE_LEVEL ? c->due_ms : copy_timer_due_ms(m),
+        .due_ms = c->kind == CANDIDATE_LEVEL ? c->due_ms : copy_timer_due_ms(m, precision_ms),
         .store_ms = m->store_ms,
         .is_on_level = c->kind == CANDIDATE_LEVEL,
     };
@@ -206,6 +208,7 @@ static void take_message(struct listing *l, const struct candidate *c, const str
     enum copy_place place = c->kind == CANDIDATE_LEVEL ? COPY_LEVEL : COPY_WHEEL;
     struct slice topic = copy_destination(m);
     if (!slice_eq(m->topic, copy_place_topic(place)) || !may_see(l, topic)) return;
+    if (breaks_is_leftover(l->broker, m, topic)) return;
     struct slice name =
         c->kind == CANDIDATE_RECALL ? SLICE("TIMER_DEL_UNIQKEY") : SLICE("UNIQ_KEY");
     struct slice key = recall_key(topic, properties_get(m->properties, name), &l->broker->scratch);

@@ -86,7 +86,8 @@ static void read_next(struct waiting_count *count, struct walk *walk, struct sli
 static bool is_pending_timer(const struct broker *b, const struct message *m, struct slice topic)
 {
     return slice_eq(properties_get(m->properties, SLICE("REAL_TOPIC")), topic) &&
-           !copy_is_recall(m) && copy_timer_due_ms(m) >= timed_finished_ms(b);
+           !copy_is_recall(m) &&
+           copy_timer_due_ms(m, b->cfg->store.timer_tick_ms) >= timed_finished_ms(b);
 }
 
 /* Returns false at the first record that precedes the deletion, or if it leaves the store cold. */

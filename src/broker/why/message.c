@@ -6,6 +6,7 @@
 #include "broker/breaks/broadcasters.h"
 #include "broker/classes/classes.h"
 #include "broker/classes/skips.h"
+#include "broker/delay/timed_move.h"
 #include "broker/feature.h"
 #include "broker/transaction/transaction.h"
 #include "broker/why/cause.h"
@@ -16,6 +17,7 @@
 #include "broker/why/consumer_settings.h"
 #include "broker/why/verdict.h"
 #include "codec/handle/pop_info.h"
+#include "codec/stored/copy_place.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
@@ -151,7 +153,14 @@ static void tell_waiting(struct quest *q, const struct message *m)
     char text[32];
     int64_t due_ms = due_of(q, q->where, m), left_ms = clamped_minus(due_ms, tasks_wall_ms(q->broker->tasks));
     answer_fact(&q->answer, "dueTimestamp", "%lld", (long long)due_ms);
-    if (left_ms > 0 && topic_name_is_retry(properties_get(m->properties, SLICE("REAL_TOPIC"))))
+    if (breaks_is_leftover(q->broker, m, copy_destination(m)) && left_ms > 0)
+        answer_say(&q->answer, "the delayed message will be dropped at %s, because its topic was "
+                   "deleted after it was sent", time_text(due_ms, text));
+    else if (timed_has_moved(q->broker, buf_slice(&q->record)) && left_ms > 0)
+        answer_say(&q->answer, "this broker will not deliver the message at %s: unless it was recalled, "
+                   "a drain has moved it to another broker group. If that group was restored to an "
+                   "earlier point, restore this one with --repeat-from", time_text(due_ms, text));
+    else if (left_ms > 0 && topic_name_is_retry(properties_get(m->properties, SLICE("REAL_TOPIC"))))
         answer_say(&q->answer, "a consumer has failed on the message, and its log says why. Retry %d "
                    "is due at %s, %lld s from now, and then goes to topic %.*s%s", m->reconsume_times,
                    time_text(due_ms, text), (long long)left_ms / 1000,

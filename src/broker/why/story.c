@@ -128,7 +128,8 @@ static void plan_searches(struct story *s)
 static int64_t due_ms_of(const struct story *s, const struct message *m)
 {
     enum copy_place place = copy_place_of(m->topic, s->header->topic);
-    if (place != COPY_LEVEL) return place == COPY_WHEEL ? copy_timer_due_ms(m) : 0;
+    if (place == COPY_WHEEL) return copy_timer_due_ms(m, s->broker->cfg->store.timer_tick_ms);
+    if (place != COPY_LEVEL) return 0;
     return clamped_plus(m->store_ms, delay_levels_ms(&s->broker->delay_levels, m->queue_id + 1));
 }
 

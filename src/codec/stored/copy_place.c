@@ -6,8 +6,6 @@
 
 #include <assert.h>
 
-enum { TICK_MS_MAX = 60000 };
-
 struct slice copy_place_topic(enum copy_place place)
 {
     static const char *const topics[COPY_TOPIC] = {
@@ -66,7 +64,7 @@ int64_t copy_number(const struct message *m, const char *property)
 
 /* TIMER_OUT_MS is the start of the tick in which the message is due. The producer's wish is more
  * exact, unless it is relative to an earlier copy. */
-int64_t copy_timer_due_ms(const struct message *m)
+int64_t copy_timer_due_ms(const struct message *m, int64_t precision_ms)
 {
     int64_t tick_ms = copy_number(m, "TIMER_OUT_MS");
     int64_t seconds = copy_number(m, "TIMER_DELAY_SEC");
@@ -75,5 +73,5 @@ int64_t copy_timer_due_ms(const struct message *m)
     int64_t wished_ms =
         delay_ms ? clamped_plus(m->store_ms, delay_ms) : copy_number(m, "TIMER_DELIVER_MS");
     if (tick_ms <= 0) return 0;
-    return wished_ms > tick_ms && wished_ms - tick_ms <= TICK_MS_MAX ? wished_ms : tick_ms;
+    return wished_ms > tick_ms && wished_ms - tick_ms <= precision_ms ? wished_ms : tick_ms;
 }

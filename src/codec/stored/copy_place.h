@@ -37,8 +37,9 @@ bool copy_is_of_topic(const struct message *m, struct slice topic);
 /* Returns whether a record of the timer topic is the marker that recalls another one. */
 bool copy_is_recall(const struct message *m);
 
-/* Returns when a record of the timer topic is due, in ms since 1970; 0 if it does not say. */
-int64_t copy_timer_due_ms(const struct message *m);
+/* Returns when a record of the timer topic is due, in ms since 1970; 0 if it does not say.
+ * `precision_ms` is the broker's timerPrecisionMs. */
+int64_t copy_timer_due_ms(const struct message *m, int64_t precision_ms);
 
 /* Returns a property as a number, or 0. */
 int64_t copy_number(const struct message *m, const char *property);

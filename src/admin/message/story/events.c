@@ -58,9 +58,11 @@ static struct slice describe_time(struct job *j, int64_t ms)
 
 static struct slice describe_delay(const struct timeline *t, const struct copy *copy)
 {
+    enum { DEFAULT_PRECISION_MS = 1000 }; /* A Java broker reports no due time. */
     const struct message *m = &copy->found.message;
     bool is_timer = copy_place_of(m->topic, t->story->topic) == COPY_WHEEL;
-    int64_t due_ms = is_timer ? copy_timer_due_ms(m) : copy->due_ms;
+    int64_t due_ms = copy->due_ms;
+    if (is_timer && !due_ms) due_ms = copy_timer_due_ms(m, DEFAULT_PRECISION_MS);
     struct slice level = job_text(t->job, "on delay level %lld", (long long)m->queue_id + 1);
     if (due_ms <= 0) return is_timer ? SLICE("in the timer wheel") : level;
     return job_text(t->job, "until %.*s, %.*s", SLICE_ARG(describe_time(t->job, due_ms)),
