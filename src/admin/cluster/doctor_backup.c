@@ -42,8 +42,8 @@ static void put_conflict(struct job *job, const struct group_backup *group)
               "writer, and delete its backup when you have the messages");
     if (!report->is_copy)
         advice = job_text(job,
-                          "%.*s. If this store started empty by mistake, restore with --lineage "
-                          "%.*s instead",
+                          "%.*s. If this store started empty by mistake, and you have not restored "
+                          "it since, restore with --lineage %.*s instead",
                           SLICE_ARG(advice), SLICE_ARG(report->other_lineage));
     doctor_put(job, report->is_copy ? VERDICT_WRONG : VERDICT_LOOK, "backup", group->name,
                group->conflict, (const char *)advice.p);

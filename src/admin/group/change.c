@@ -70,7 +70,7 @@ static err_t read_policy(struct job *j, struct group_config *g)
     if (!text.p) return NULL;
     err_t e = bean_decode(&group_config_bean, job_text(j, "{\"groupRetryPolicy\":%.*s}", SLICE_ARG(text)), job_arena(j),
                           "groupRetryPolicy", &read);
-    if (e) {
+    if (e || read.retry.type == RETRY_POLICY_NONE) {
         err_free(e);
         return err_new(ERR_USAGE,
             "--groupRetryPolicy must be JSON such as "

@@ -212,6 +212,8 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
 static void report_uncounted(struct job *j, const struct reply *r)
 {
     const struct counted_change *c = r->tag;
+    /* That broker refuses the change too. */
+    if (r->code && admin_classify_refusal(r->text) == ADMIN_REFUSAL_LOGIN) return;
     struct slice why = r->code && r->code != ERR_NOT_SUPPORTED
                            ? r->text
                            : SLICE("a Java broker or an older version cannot count");

@@ -115,8 +115,9 @@ static err_t check_sharing(const struct placement *placement)
         if (!group->write_queues && !group->wanted_queues) continue;
         if (shares_topic(placement->holder, group)) continue;
         return err_new(ERR_REFUSED,
-                       "brokers %.*s and %.*s do not share their definitions; use 'topic update', "
-                       "and for an ordered topic first stop its producers and wait for a lag of 0",
+                       "brokers %.*s and %.*s do not share their definitions; with etcd, run "
+                       "'cluster adopt' first. Otherwise use 'topic update', and for an ordered "
+                       "topic first stop its producers and wait for a lag of 0",
                        SLICE_ARG(placement->holder->master.name), SLICE_ARG(group->master.name));
     }
     return NULL;

@@ -51,6 +51,8 @@ int cmd_store_start_empty(int argc, char **argv)
                        : err_new(ERR_USAGE, "name one store directory; see --help");
     if (!e) e = fs_replace_file(fs_real(), mark_path(root, path), SLICE("\n"));
     if (e) return command_failed("store start-empty", e);
-    printf("The next start may begin with an empty store. To undo this, delete %s.\n", path);
+    printf("The next start with storePathRootDir=%s may begin with an empty store. To undo this, "
+           "delete %s.\n",
+           root, path);
     return EXIT_FINE;
 }
