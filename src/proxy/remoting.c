@@ -105,12 +105,21 @@ static bool learn(struct proxy_remoting *m, const struct route_broker *b)
     return false;
 }
 
+/* A client can know a broker that has registered since the last refresh, as after a restart. */
+static void refresh_soon(struct proxy_remoting *m)
+{
+    if (m->is_refresh_near) return;
+    m->is_refresh_near = true;
+    timer_start(rpc_tasks(m->options.loop), &m->refresh, REPLICATED_REFRESH_MS);
+}
+
 static void on_cluster_info(void *ctx, err_t e, const struct cluster_view *view)
 {
     struct proxy_remoting *m = ctx;
     m->is_asking = false;
     for (size_t i = 0; view && i < m->broker_count; i++) m->brokers[i].is_listed = false;
     for (size_t i = 0; view && i < view->route.brokers.count; i++) learn(m, &view->route.brokers.items[i]);
+    if (!m->broker_count) refresh_soon(m);
     if (e) log_debug("proxy.no_cluster_info why=\"%s\"", err_text(e));
     err_free(e);
 }
@@ -135,14 +144,6 @@ static void refuse(struct relay_choice *out, int32_t code, const char *fmt, stru
     out->count = 0;
     out->code = code;
     snprintf(out->remark, sizeof out->remark, fmt, name.n < 64 ? (int)name.n : 64, (const char *)name.p);
-}
-
-/* A client can know a broker that has registered since the last refresh, as after a restart. */
-static void refresh_soon(struct proxy_remoting *m)
-{
-    if (m->is_refresh_near) return;
-    m->is_refresh_near = true;
-    timer_start(rpc_tasks(m->options.loop), &m->refresh, REPLICATED_REFRESH_MS);
 }
 
 static void choose_broker(struct proxy_remoting *m, struct slice name, struct relay_choice *out)
@@ -445,9 +446,9 @@ bool proxy_remoting_settle(struct proxy_remoting *m) { return rpc_relay_settle(m
 void proxy_remoting_free(struct proxy_remoting *m)
 {
     if (!m) return;
-    timer_stop(rpc_tasks(m->options.loop), &m->refresh);
     rpc_relay_free(m->relay);
     name_servers_done(&m->name_servers);
+    timer_stop(rpc_tasks(m->options.loop), &m->refresh); /* The end of a lookup can start it. */
     for (size_t i = 0; i < m->broker_count; i++) {
         detour_done(&m->brokers[i].detour);
         free(m->brokers[i].name);

@@ -68,9 +68,10 @@ static void open_place(struct scene *s, struct place *p, const char *ip, uint16_
 
 static void accepted(void *ctx, struct stream *stream, const struct addr *remote) { proxy_remoting_take(((struct scene *)ctx)->remoting, stream, remote); }
 
-static struct scene *start(uint64_t seed)
+static struct scene *start_with(uint64_t seed, const char *first_cluster)
 {
     struct scene *s = must_zero(sizeof *s);
+    s->names.cluster = first_cluster;
     struct sim_options options = sim_options_default(seed);
     s->sim = sim_new(&options);
     open_place(s, &s->names, "10.0.0.1", NAMES_PORT, handle_names);
@@ -88,6 +89,8 @@ static struct scene *start(uint64_t seed)
     s->c = caller_open(s->sim, s->client_loop, "10.0.0.3", PORT);
     return s;
 }
+
+static struct scene *start(uint64_t seed) { return start_with(seed, NULL); }
 
 static void stop(struct scene *s)
 {
@@ -194,6 +197,16 @@ TEST(remoting, a_broker_that_is_away_harms_nobody_else_and_is_tried_again)
     }
     open_place(s, &s->brokers[1], "10.0.1.1", BROKER_PORT, handle_broker);
     EXPECT_EQ(code_of(ask(s, WHO, "bname", "b1", (struct slice){NULL, 0})), RESPONSE_SUCCESS);
+    stop(s);
+}
+
+TEST(remoting, a_proxy_that_starts_before_the_brokers_serves_the_first_request)
+{
+    struct scene *s = start_with(1, "{\"brokerAddrTable\":{},\"clusterAddrTable\":{}}");
+    s->names.cluster = NULL;
+    sim_run_for(s->sim, 1000);
+    EXPECT_EQ(code_of(ask(s, WHO, "bname", "b1", SLICE(""))), RESPONSE_SUCCESS);
+    EXPECT_EQ(s->brokers[1].calls, 1);
     stop(s);
 }
 
