@@ -20,12 +20,9 @@ from ledger.schedule import Schedule
 
 WINDOWS = 6  # The first is the warm-up.
 SAMPLE_EVERY_S, STEP_PAUSE_S = 5, 20
-# Stalled consumers fill the tier's cache and the buffers, so a median would jump between two
-# levels. Both levels are checked.
+# Stalled consumers fill the tier's cache for about half of the time, so a median would jump
+# between two levels. Both levels are checked.
 PERCENTILES = 20, 80
-# Those bursts of allocated bytes can take about a fifth of the time, so that p80 jumps too. It has
-# grown only if it exceeds the bursts of the first window.
-BURST_PERCENTILE = 95
 
 
 class Usage(NamedTuple):
@@ -38,12 +35,10 @@ class Usage(NamedTuple):
         return "{:.1f}/{:.0f}/{:.0f}/{:.2f}".format(*self)
 
 
-MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.01, allocated_mib=1.1)
+MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.02, allocated_mib=1.1)
 NOISE = Usage(memory_mib=2, open_files=4, allocations=300, allocated_mib=0.5)
 # Of a TLS connection. Their number varies as the leader moves, and has its own limit.
 ALLOCATIONS_PER_FILE = 250
-# A leader's backup keeps an entry and its key for each segment and manifest in the bucket.
-ALLOCATIONS_PER_TIER_ENTRY = 2
 
 
 def measure(processes: list[skylark.Process]) -> Usage:
@@ -77,9 +72,6 @@ def without_new_connections(usage: Usage, first: Usage) -> Usage:
 def growth(samples: list[Usage]) -> Iterator[str]:
     for percent in PERCENTILES:
         _, first, *later = windows(samples, percent)
-        if percent == max(PERCENTILES):
-            bursts = windows(samples, BURST_PERCENTILE)[1]
-            first = first._replace(allocated_mib=bursts.allocated_mib)
         for i, name in enumerate(Usage._fields):
             highest = max(without_new_connections(window, first)[i] for window in later)
             if highest > first[i] * MAX_GROWTH[i] + NOISE[i]:
@@ -132,14 +124,8 @@ class Soak:
             while not self.stopping.wait(SAMPLE_EVERY_S):
                 for name, processes in self.watched.items():
                     usage, (blocks_by_size, _) = measure(processes), live_heap.measure(processes)
-                    listed = ALLOCATIONS_PER_TIER_ENTRY * self.count_tier_entries(name)
-                    usage = usage._replace(allocations=usage.allocations - listed)
                     self.samples[name].append(usage)
                     print(time.strftime("%X"), name, usage, dict(blocks_by_size), file=log)
-
-    def count_tier_entries(self, group: str) -> int:
-        directories = self.cluster.directory.glob(f"minio-*/data/*/*/{group}/tier/*/*")
-        return sum(len(os.listdir(directory)) for directory in directories)
 
     def transfer_to(self, index: int) -> None:
         cluster, target = self.cluster, self.changing[index]

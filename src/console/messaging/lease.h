@@ -18,7 +18,7 @@ void lease_acknowledge(struct lease *lease);
 void lease_change(struct lease *lease, int64_t invisible_ms, bool is_untried);
 /* Updates the handle from the broker's answer to lease_change(). Errors: FIELD. */
 err_t lease_renew_handle(struct lease *lease, const struct frame *reply) MUST_CHECK;
-/* Copies a message whose attempts are used up to the group's dead letters. The lease goes on. */
+/* Copies a message whose attempts are used up to the group's dead letters. The lease stays. */
 void lease_dead_letter(struct lease *lease, struct slice message_id);
 
 #endif
