@@ -671,6 +671,50 @@ TEST(startup, a_group_that_is_down_fails_no_request)
     stop(f);
 }
 
+static void never_answer(void *ctx, struct call *call)
+{
+    (void)ctx;
+    call_drop(call);
+}
+
+TEST(startup, a_master_that_is_slow_to_answer_is_still_awaited)
+{
+    static const struct rpc_service service = {.handle = never_answer};
+    struct fixture *f = start(1);
+    struct rpc_listener *second;
+    EXPECT_OK(rpc_listen(f->client, &(struct addr){.port = 2}, 0, &service, NULL, &second));
+    struct caller *c = restart_with_one_of_two(f);
+    sim_run_for(f->sim, 20000);
+    expect_code(ask_route(c, "T1"), RESPONSE_SYSTEM_ERROR);
+    expect_code(register_by(c, returning(second_group, 2)), 0);
+    expect_groups(ask_route(c, "T1"), 2);
+    rpc_listener_close(second);
+    caller_close(c);
+    stop(f);
+}
+
+TEST(startup, a_master_that_accepts_no_connection_is_not_awaited)
+{
+    struct fixture *f = start(1);
+    struct caller *c = open_caller(f);
+    sim_loop_new(sim_process_new(f->sim, "10.0.0.3"));
+    sim_partition(f->sim, "10.0.0.1", "10.0.0.3", 60000);
+    expect_code(register_by(c, first_group), 0);
+    expect_code(register_by(c, (struct broker){"b", "10.0.0.3:2", 2, .version = "1"}), 0);
+    close_server(f);
+    caller_close(c);
+    open_server(f);
+    c = open_caller(f);
+    expect_code(register_by(c, returning(first_group, 2)), 0);
+    sim_run_for(f->sim, 2500);
+    EXPECT(!is_ready(f));
+    sim_run_for(f->sim, 1000);
+    expect_groups(ask_route(c, "T1"), 1);
+    EXPECT(is_ready(f));
+    caller_close(c);
+    stop(f);
+}
+
 TEST(startup, a_renamed_broker_is_not_awaited)
 {
     struct fixture *f = start(1);

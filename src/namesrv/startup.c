@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 /* SETTLE_MS covers several of a broker's attempts to reconnect (broker/name_server_watch.c). */
-enum { SETTLE_MS = 1000, PROBE_PAUSE_MS = 1000, PROBE_TIMEOUT_MS = 2000 };
+enum { SETTLE_MS = 1000, PROBE_PAUSE_MS = 1000, CONNECT_LIMIT_MS = 2000 };
 
 /* A group whose master has yet to register all of its topics. */
 struct awaited {
@@ -17,6 +17,7 @@ struct awaited {
     char *address;
     struct rpc_peer *peer; /* NULL before the first probe. */
     bool is_probed;        /* A probe is under way. */
+    int64_t probed_ms;     /* When it began. */
     bool is_gone;
 };
 
@@ -48,11 +49,15 @@ static void await_group(struct startup *startup, struct slice name, struct slice
     awaited_free(map_put(&startup->awaited, name, group));
 }
 
+static int64_t wait_limit_ms(const struct namesrv *ns)
+{
+    return (int64_t)ns->config->namesrv.wait_seconds * 1000;
+}
+
 static bool is_in_time(const struct startup *startup)
 {
     const struct namesrv *ns = startup->ns;
-    int64_t limit_ms = (int64_t)ns->config->namesrv.wait_seconds * 1000;
-    return !startup->is_over && tasks_mono_ms(ns->tasks) - ns->started_ms < limit_ms;
+    return !startup->is_over && tasks_mono_ms(ns->tasks) - ns->started_ms < wait_limit_ms(ns);
 }
 
 static size_t count_missing(const struct startup *startup)
@@ -100,14 +105,22 @@ static void on_probed(void *ctx, err_t e, const struct rpc_reply *reply)
     err_drop(e, "the group is down");
 }
 
+/* A master that accepts the connection still runs, however long its answer takes. */
+static bool is_unreachable(const struct awaited *group)
+{
+    return group->is_probed && !rpc_peer_conn_id(group->peer) &&
+           tasks_mono_ms(group->startup->ns->tasks) - group->probed_ms >= CONNECT_LIMIT_MS;
+}
+
 static void probe(struct awaited *group)
 {
     struct namesrv *ns = group->startup->ns;
     struct connector connector = {ns->loop, ns->client_tls, ns->signer};
-    struct rpc_request request = {REQUEST_GET_REPLICATION_STATUS, .timeout_ms = PROBE_TIMEOUT_MS,
+    struct rpc_request request = {REQUEST_GET_REPLICATION_STATUS, .timeout_ms = wait_limit_ms(ns),
                                   .done = on_probed, .ctx = group};
     if (group->is_probed) return;
     group->is_probed = true;
+    group->probed_ms = tasks_mono_ms(ns->tasks);
     if (!group->peer) group->peer = connector_open(&connector, slice_text(group->address));
     rpc_peer_request(group->peer, &request);
 }
@@ -142,7 +155,8 @@ static void check_groups(struct startup *startup)
     if (startup->awaited.count) find_other_brokers(startup, &others);
     for (size_t at = 0; (entry = map_next(&startup->awaited, &at));) {
         struct awaited *group = entry->value;
-        if (!is_in_time(startup) || group->is_gone || map_get(&others, slice_text(group->address)))
+        if (!is_in_time(startup) || group->is_gone || is_unreachable(group) ||
+            map_get(&others, slice_text(group->address)))
             give_up(startup, entry->key);
         else
             probe(group);
