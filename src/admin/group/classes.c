@@ -191,6 +191,15 @@ static struct slice advise(struct job *j, const struct merged_group *g,
                     SLICE_ARG(group_name(j)), SLICE_ARG(c->id));
 }
 
+static struct slice note_recent_consumer(struct job *j, const struct class_report *c)
+{
+    enum { RECENT_MS = 60000 };
+    if (c->empty_ms >= RECENT_MS) return SLICE("");
+    return job_text(
+        j, " (it had a consumer %" PRId64 " s ago; HTTP consumers count only while receiving)",
+        c->empty_ms / 1000);
+}
+
 static void put_warnings(struct job *j, const struct merged_group *g)
 {
     struct table *t = outcome_texts(&j->outcome, "warnings");
@@ -204,9 +213,10 @@ static void put_warnings(struct job *j, const struct merged_group *g)
     for (size_t i = 0; i < g->classes.count; i++) {
         const struct class_report *c = &g->classes.items[i].report;
         if (has_consumers(c)) continue;
-        struct slice advice = advise(j, g, c);
-        row_text(t, job_text(j, "warning: class %.*s has no members and a lag of %" PRId64 "; %.*s",
-                             SLICE_ARG(c->id), c->lag, SLICE_ARG(advice)));
+        struct slice advice = advise(j, g, c), note = note_recent_consumer(j, c);
+        row_text(
+            t, job_text(j, "warning: class %.*s has no members and a lag of %" PRId64 "%.*s; %.*s",
+                        SLICE_ARG(c->id), c->lag, SLICE_ARG(note), SLICE_ARG(advice)));
     }
     if (g->classes.count && !g->other_mode.n && !slice_eq(g->first.consistency, SLICE("isolate")))
         row_text(t, SLICE("warning: the group stays in mode isolate until at most one class has "

@@ -63,9 +63,11 @@ TEST(class_admin, classes_of_all_brokers_are_merged_and_an_empty_one_can_be_drop
     team_admin(t, with_id("group drop-class G ", id, " --yes"), ADMIN_FAILED, "such as c3");
 
     team_leave(t, 3);
+    sim_run_for(t->world->sim, 5000);
+    team_admin(t, "group classes G", ADMIN_FINE, "a lag of 2 (it had a consumer 5 s ago; HTTP");
     sim_run_for(t->world->sim, GONE_MS);
     team_admin(t, "group classes G", ADMIN_FINE,
-               with_id("warning: class ", id, " has no members and a lag of 2"));
+               with_id("warning: class ", id, " has no members and a lag of 2; "));
     team_admin(t, with_id("group drop-class G ", id, ""), ADMIN_USAGE, "add --yes");
     team_admin(t, with_id("group drop-class G ", id, " --yes"), ADMIN_FINE, "broker-b");
     team_admin(t, "group classes G", ADMIN_FINE, " T new TAG\n");
