@@ -35,10 +35,14 @@ bool progress_has_unstarted_retries(struct broker *b, struct slice group, struct
     if (!topic_name_is_retry(topic) || !slice_eq(topic_name_group(topic), group)) return false;
     /* The classes of a split group subscribe to the topic. */
     if (progress_broadcasters(b, group) || classes_retry_reader(b, group, topic)) return false;
-    bool has_owner = false;
-    offsets_each_of_topic(b->offsets, topic, find_owner, &has_owner);
-    return !has_owner && is_user_group(groups_find(b->groups, group)) &&
-           progress_next_queue(b, topic, NULL, -1) >= 0;
+    if (!is_user_group(groups_find(b->groups, group)) ||
+        progress_next_queue(b, topic, NULL, -1) < 0)
+        return false;
+    /* Periodic jobs ask this of every group, and the search takes longer as the table grows. */
+    const struct group_offsets *own = offsets_find(b->offsets, topic, group);
+    bool has_owner = own && offsets_has_committed(own);
+    if (!has_owner) offsets_each_of_topic(b->offsets, topic, find_owner, &has_owner);
+    return !has_owner;
 }
 
 /* `offsets` is NULL if the group has not touched the topic. */
