@@ -332,7 +332,10 @@ static void on_masters(void *ctx, err_t e, const struct masters *m)
         return;
     }
     bool explains_missing = q->request.code == REQUEST_WHY_SEND || q->request.code == REQUEST_WHY_GROUP;
-    if (e && explains_missing && m->masterless.count) {
+    bool is_all_down = err_code(e) == ERR_NOT_FOUND && !m->masterless.count &&
+                       missing_list(q->admin, MISSING_GROUP).list.count;
+    if (e && explains_missing && (m->masterless.count || is_all_down)) {
+        if (is_all_down) why_fail_for_down_groups(q->admin, q->out);
         err_free(e);   /* The reasons say that there is no master. */
         on_all_reasons(q, NULL);
         return;

@@ -43,6 +43,13 @@ static void withdraw_creation(struct admin *admin, struct why *why)
         why->sentence = refusal_printf(admin, "%.*s. %s", SLICE_ARG(finding), remedy);
 }
 
+void why_fail_for_down_groups(struct admin *admin, struct admin_reasons *reasons)
+{
+    reasons->failures = missing_add_to_failures(admin, MISSING_GROUP, reasons->failures);
+    for (size_t i = 0; i < reasons->failures.list.count; i++)
+        reasons->failures.list.items[i].is_warning = false;
+}
+
 bool why_suspect_down_groups(struct admin *admin, struct admin_reasons *reasons)
 {
     if (!missing_list(admin, MISSING_GROUP).list.count) return false;
@@ -51,9 +58,7 @@ bool why_suspect_down_groups(struct admin *admin, struct admin_reasons *reasons)
     }
     for (size_t i = 0; i < reasons->list.count; i++)
         withdraw_creation(admin, &reasons->list.items[i].why);
-    reasons->failures = missing_add_to_failures(admin, MISSING_GROUP, reasons->failures);
-    for (size_t i = 0; i < reasons->failures.list.count; i++)
-        reasons->failures.list.items[i].is_warning = false;
+    why_fail_for_down_groups(admin, reasons);
     return true;
 }
 

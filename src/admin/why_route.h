@@ -15,6 +15,8 @@ void why_check_route(struct admin *admin, const struct master *master, bool is_r
                      struct why *why);
 /* Rewrites the answer of each quiet broker, if another has got messages of the topic since. */
 void why_compare_brokers(struct admin *admin, struct admin_reasons *reasons);
+/* Adds the broker groups that are down to the failures, so that the command exits with 1. */
+void why_fail_for_down_groups(struct admin *admin, struct admin_reasons *reasons);
 /* For a topic without a route. Returns whether it may be on a broker group that is down. If so,
  * that group becomes a failure, and no answer advises creating the topic. */
 bool why_suspect_down_groups(struct admin *admin, struct admin_reasons *reasons);

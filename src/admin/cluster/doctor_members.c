@@ -50,15 +50,22 @@ static void put_drain(struct job *job, const struct census_member *member)
     doctor_put(job, VERDICT_LOOK, "drain", name, census_drain_note(member), (const char *)help.p);
 }
 
+/* A replica that starts without etcd does not register, and only replicas report on etcd. */
+static void put_down_group(struct job *job, const struct census_member *member)
+{
+    struct slice finding = member->facts.problem;
+    if (!job->brokers.list.count)
+        finding = job_text(job, "%.*s; if its replicas run, check etcd", SLICE_ARG(finding));
+    ((struct examination *)job->state)->is_incomplete = true;
+    doctor_put(job, VERDICT_WRONG, "group_down", member->facts.name, finding,
+               (const char *)census_remedy(job, member).p);
+}
+
 static void check_member(struct job *job, const struct census_member *member)
 {
     struct slice note = census_version_note(job, member);
     if (member->drain != DRAIN_ACTIVE) put_drain(job, member);
-    if (member->is_whole_group && member->drain < DRAIN_DRAINED) {
-        ((struct examination *)job->state)->is_incomplete = true;
-        doctor_put(job, VERDICT_WRONG, "group_down", member->facts.name, member->facts.problem,
-                   (const char *)census_remedy(job, member).p);
-    }
+    if (member->is_whole_group && member->drain < DRAIN_DRAINED) put_down_group(job, member);
     if (member->is_second_master)
         doctor_put(job, VERDICT_WRONG, "two_masters",
                    member->facts.name.n ? member->facts.name : member->facts.address,

@@ -412,6 +412,22 @@ TEST(missing, why_names_a_group_that_is_down_in_its_verdict)
     team_stop(t);
 }
 
+TEST(missing, why_and_doctor_give_advice_when_every_group_is_down)
+{
+    static const char *const lines[] = {"why send T", "why group G", "why send T --json"};
+    struct team *t = start();
+    world_stop_broker(t->world, 0);
+    inject(t->world, UNREGISTERED);
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        expect_no_creation(t, lines[i], ADMIN_FAILED, "this broker group is down");
+        team_expect(t, "or if its replicas run, check etcd");
+        team_expect(t, "broker-a");
+        team_expect(t, "broker-b");
+    }
+    team_admin(t, "doctor --json", ADMIN_FAILED, "is down; if its replicas run, check etcd");
+    team_stop(t);
+}
+
 TEST(missing, why_send_suspects_the_address_of_a_registered_broker_that_is_unreachable)
 {
     struct team *t = start();
