@@ -4,7 +4,7 @@ import itertools
 import re
 import time
 
-from kit import node, remoting, skylark
+from kit import files, node, remoting, skylark
 from kit.cluster_client import ClusterClient
 
 POP = 200050
@@ -51,4 +51,4 @@ class DevServer:
 
 
 def disk_bytes(directory):
-    return sum(path.lstat().st_blocks * 512 for path in directory.rglob("*"))
+    return sum(status.st_blocks * 512 for status in files.statuses(directory))

@@ -28,7 +28,7 @@ def write(binary: Path, directory: Path) -> dict:
         site.send(topic, ["old"])
         push_out(site, 8)
     uploads = site.data / "bucket/.skylark"
-    shutil.rmtree(uploads)
+    shutil.rmtree(uploads.rename(site.data / "uploads"))  # An upload may be in progress.
     uploads.touch()  # Each PUT fails, while listings and deletions work.
     objects = list(site.data.glob("bucket/**/data-*"))
     set_time(site, "Freed", 0)
