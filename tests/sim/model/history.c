@@ -2,8 +2,11 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { TIMER_PRECISION_MS = 1000 };
+/* Without faults, neither a pop's reply nor an acknowledgement takes longer to arrive. */
+enum { IN_TRANSIT_MS = 100 };
 
 static const struct history_topic shared_topics[] = {
     [TOPIC_FIFO] = {"Fifo", "--queues 4 --type FIFO"},
@@ -152,14 +155,24 @@ struct send *history_receive(struct history *h, int reader, struct slice body, s
     return s;
 }
 
+static bool may_repeat(const struct history *h, int reader, const struct send *s)
+{
+    if (!h->forbids_repeats || s->topic == TOPIC_COMPACTED) return true;
+    if (h->readers[reader].may_repeat || s->may_repeat >> reader & 1) return true;
+    /* A jump of the clocks ends the invisible time of a popped message that is in transit, so its
+     * acknowledgement comes too late. */
+    return h->readers[reader].pops && h->jumped_ms &&
+           llabs(s->consumed_ms[reader] - h->jumped_ms) <= IN_TRANSIT_MS;
+}
+
 void history_consume(struct history *h, int reader, struct send *s)
 {
-    if (s->topic != TOPIC_COMPACTED && s->is_consumed[reader] && h->forbids_repeats &&
-        !h->readers[reader].may_repeat && !(s->may_repeat >> reader & 1)) {
+    if (s->is_consumed[reader] && !may_repeat(h, reader, s)) {
         ledger_fail(h->ledger, "repeated: %s received message %s again, without a fault",
                     h->readers[reader].name, s->id);
     }
     s->is_consumed[reader] = true;
+    s->consumed_ms[reader] = tasks_mono_ms(h->clock);
 }
 
 /* A send that failed may have been stored at any later time, and have replaced the value. */

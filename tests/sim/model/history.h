@@ -66,6 +66,7 @@ struct send {
     uint64_t features;   /* that have acted on it: model_use() */
     int read_group;      /* from which a compacted value was last received */
     bool is_consumed[READERS_MAX];
+    int64_t consumed_ms[READERS_MAX]; /* monotonic; the last time */
     struct position first_seen[READERS_MAX];
 };
 
@@ -74,6 +75,7 @@ struct history {
     struct tasks *clock; /* of a process whose time is never wrong */
     bool forbids_repeats;
     int64_t clock_error_ms; /* the most that a broker's clock has been wrong */
+    int64_t jumped_ms;      /* monotonic; when all wall clocks last jumped, or 0 */
     int topic_count, reader_count;
     struct history_topic topics[HISTORY_TOPICS_MAX];
     struct reader_group readers[READERS_MAX];

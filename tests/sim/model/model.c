@@ -124,6 +124,7 @@ bool model_wait(struct model *m, bool (*condition)(void *ctx), void *ctx)
 void model_skip_time(struct model *m, int64_t ms)
 {
     m->skipped_ms += ms;
+    m->history.jumped_ms = tasks_mono_ms(m->history.clock);
     sim_process_set_clock(m->client_process, m->skipped_ms);
     sim_process_set_clock(m->tool_process, m->skipped_ms);
     for (struct replica_group *g = m->groups[0]; g; g = g->next) {
