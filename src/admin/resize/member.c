@@ -8,6 +8,8 @@ struct member_job {
     struct slice name;
     struct request request;
     job_phase *on_changed;
+    job_phase *on_census; /* Continues each round. */
+    bool is_unfinished;   /* No leader has finished the removal yet. */
 };
 
 /* The group's own leader can count its messages, so it is preferred. After a removal no leader
@@ -56,7 +58,7 @@ static void send_change(struct job *job)
 
 static void take_census(struct job *job)
 {
-    census_take(job, CENSUS_OF_BROKERS, send_change);
+    census_take(job, CENSUS_OF_BROKERS, ((struct member_job *)job->state)->on_census);
 }
 
 static void find_leaders(struct job *job)
@@ -67,7 +69,7 @@ static void find_leaders(struct job *job)
 static void start_change(struct job *job, struct request request, job_phase *on_changed)
 {
     struct member_job *change = job->state = job_take(job, sizeof *change);
-    *change = (struct member_job){.name = job_param(job, "name"), request, on_changed};
+    *change = (struct member_job){.name = job_param(job, "name"), request, on_changed, send_change};
     rounds_start(job, find_leaders);
 }
 
@@ -113,9 +115,9 @@ static void on_forgotten(struct job *job)
         if (reply->code != ERR_NOT_SUPPORTED) job_good(job, reply);
     }
     missing_clear(job->admin, MISSING_ANY);
+    bool may_be_listed = job->failures.list.count || change->is_unfinished;
     outcome_line(&job->outcome, "broker group %.*s is removed%s", SLICE_ARG(change->name),
-                 job->failures.list.count ? ", but a name server may list it; repeat the command"
-                                          : "");
+                 may_be_listed ? ", but a name server may list it; repeat the command" : "");
     job_end(job);
 }
 
@@ -126,6 +128,38 @@ static void ask_to_forget(struct job *job)
     job_ask_names(job, &(struct request){REQUEST_FORGET_MEMBER, &forget_member_kind, header,
                                          .timeout_ms = job_probe_timeout_ms(job)});
     job_wait(job, on_forgotten);
+}
+
+static bool is_being_removed(const struct census *census, struct slice name)
+{
+    struct slice removed = slice_text(drain_state_names[DRAIN_REMOVED]);
+    for (size_t i = 0; i < census->leaders.count; i++) {
+        const struct definitions_report *report = &census->leaders.items[i].report;
+        for (size_t k = 0; k < report->members.count; k++) {
+            const struct member_progress *member = &report->members.items[k];
+            if (slice_eq(member->name, name) && slice_eq(member->state, removed)) return true;
+        }
+    }
+    return false;
+}
+
+/* The leaders list the group until its failover record has the mark of the removal. A replica that
+ * starts before that still registers, and a name server that had forgotten the group would then
+ * report it as down for ever. */
+static void forget_when_finished(struct job *job)
+{
+    struct member_job *change = job->state;
+    change->is_unfinished = is_being_removed(job->census, change->name);
+    if (change->is_unfinished && rounds_have_time(job))
+        rounds_continue(job);
+    else
+        ask_to_forget(job);
+}
+
+static void on_removal_committed(struct job *job)
+{
+    ((struct member_job *)job->state)->on_census = forget_when_finished;
+    rounds_continue(job);
 }
 
 void retire_remove(struct job *job)
@@ -140,5 +174,5 @@ void retire_remove(struct job *job)
         return;
     }
     struct request request = {REQUEST_REMOVE_BROKER_GROUP, &remove_broker_group_kind, header};
-    start_change(job, request, ask_to_forget);
+    start_change(job, request, on_removal_committed);
 }

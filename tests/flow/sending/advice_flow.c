@@ -167,6 +167,22 @@ TEST(advice, cancels_a_drain_which_is_no_error)
     managed_free(m);
 }
 
+TEST(advice, a_group_that_starts_right_after_its_removal_is_not_missed_later)
+{
+    struct managed *m = retiring_cluster(3, 1, NULL);
+    struct terminal *t = attach(managed_flow(m, C));
+    managed_kill(m, A);
+    managed_kill(m, B); /* It would finish the removal a second before C does. */
+    run(t, "broker remove broker-a --give-up all --yes", ADMIN_FINE, "is removed");
+    managed_start(m, A);
+    sim_run_for(m->sim, SOME_ROUNDS_MS);
+    managed_kill(m, A);
+    managed_do(m, MANAGED_NAMESRV, REQUEST_GET_MEMBERS, "", NULL);
+    EXPECT(strstr(m->body, "broker-c") && !strstr(m->body, "broker-a"));
+    stop(t);
+    managed_free(m);
+}
+
 TEST(advice, a_slave_is_no_error_even_if_it_is_read_only)
 {
     struct terminal *t = start("");

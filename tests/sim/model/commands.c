@@ -89,7 +89,7 @@ static bool finish(struct command *c, bool must_succeed)
     bool succeeded = c->has_ended && c->status == ADMIN_FINE;
     if (!c->has_ended || (must_succeed && !succeeded)) report_stuck(c);
     if (c->out_output) *c->out_output = must_strdup(c->output);
-    /* A replica that starts just after its removal can register before it learns of that. */
+    /* A removal that faults delay beyond its timeout can end before a replica registers. */
     bool follows_advice = !succeeded && m->has_faults && m->is_removed &&
                           strstr(c->output, "run 'skylark admin " FORGET "'");
     free(c->output);
