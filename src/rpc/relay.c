@@ -35,6 +35,7 @@ enum {
     SESSION_BYTES_MAX = 1 << 20,
     ALL_SESSIONS_BYTES_MAX = 256 << 20,
     WATCHED_MAX = 1024,                 /* of one client at a time */
+    ASKED_MAX = 1024,                   /* requests of servers to one client; the oldest is forgotten */
     INTRODUCTION_OPAQUE = INT32_MIN,
 };
 
@@ -75,7 +76,7 @@ struct relayed {
     struct buf session;                 /* one-way frames that a moved server gets first */
     int64_t session_ms;                 /* when the client last added to it */
     bool lacks_session;                 /* It was too large to keep. */
-    struct end *asked_by;               /* the server that asked the client something last */
+    struct buf asked;                   /* struct server_request: those it has yet to answer, oldest first */
     struct buf watched;                 /* int32_t: opaques of requests whose replies are looked at */
     bool holds_servers, holds_client;
     bool is_quiet;                      /* Nothing more is read from the client. */
@@ -139,6 +140,47 @@ static void look(struct relayed *x)
     if (x->holds_servers || x->holds_client) timer_start(&x->relay->loop->tasks, &x->look, 0);
 }
 
+/* --- requests of servers to the client --- */
+
+struct server_request {
+    struct end *server;
+    int32_t opaque;
+};
+
+static size_t count_asked(const struct relayed *x) { return x->asked.n / sizeof(struct server_request); }
+static struct server_request *asked_at(const struct relayed *x, size_t i) { return (struct server_request *)(void *)x->asked.p + i; }
+
+static void remove_asked(struct relayed *x, size_t i)
+{
+    memmove(asked_at(x, i), asked_at(x, i + 1), (count_asked(x) - i - 1) * sizeof(struct server_request));
+    x->asked.n -= sizeof(struct server_request);
+}
+
+static void note_asked(struct end *server, int32_t opaque)
+{
+    struct server_request request = {server, opaque};
+    if (count_asked(server->of) == ASKED_MAX) remove_asked(server->of, 0);
+    buf_put(&server->of->asked, &request, sizeof request);
+}
+
+/* Returns the server that waits for this reply, or NULL. Two servers may have used one opaque. */
+static struct end *take_asker(struct relayed *x, int32_t opaque)
+{
+    for (size_t i = 0; i < count_asked(x); i++) {
+        struct server_request request = *asked_at(x, i);
+        if (request.opaque != opaque) continue;
+        remove_asked(x, i);
+        return request.server;
+    }
+    return NULL;
+}
+
+static void forget_asked(struct end *server)
+{
+    for (size_t i = count_asked(server->of); i--;)
+        if (asked_at(server->of, i)->server == server) remove_asked(server->of, i);
+}
+
 /* --- life --- */
 
 static void end_free(struct end *e)
@@ -147,7 +189,7 @@ static void end_free(struct end *e)
     if (e->connecting) connect_cancel(e->connecting);
     if (e->conn) conn_close(e->conn);
     if (e->is_former) list_remove(&e->node);
-    if (e->of->asked_by == e) e->of->asked_by = NULL;
+    forget_asked(e);
     buf_done(&e->waiting);
     buf_done(&e->pending);
     free(e->address);
@@ -172,6 +214,7 @@ static void close_all(struct relayed *x, const char *why)
     conn_close(x->client.conn);
     list_remove(&x->node);
     buf_done(&x->watched);
+    buf_done(&x->asked);
     free(x->servers);
     free(x);
 }
@@ -503,8 +546,12 @@ static void on_client_frame(void *ctx, uint8_t *p, size_t n)
     }
     if (f->flag & FRAME_FLAG_VERSION_PROBE) return;
     struct slice body = slice_skip(slice_of(p, n), x->relay->head.n);
-    if (!(f->flag & FRAME_FLAG_RESPONSE)) take_request(x, f, slice_of(p, n), body);
-    else if (x->asked_by) pass_on(x->asked_by, slice_of(p, n));
+    if (!(f->flag & FRAME_FLAG_RESPONSE)) {
+        take_request(x, f, slice_of(p, n), body);
+        return;
+    }
+    struct end *asker = take_asker(x, f->opaque);
+    if (asker) pass_on(asker, slice_of(p, n));
 }
 
 static struct slice look_at_reply(struct relayed *x, struct frame *f, struct slice frame)
@@ -571,8 +618,8 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         close_all(x, "closed by request");
         return;
     }
-    if (!(f->flag & FRAME_FLAG_RESPONSE)) x->asked_by = end;
-    else if (remove_opaque(&x->watched, f->opaque)) frame = look_at_reply(x, f, frame);
+    if (wants_reply(f)) note_asked(end, f->opaque);
+    else if (f->flag & FRAME_FLAG_RESPONSE && remove_opaque(&x->watched, f->opaque)) frame = look_at_reply(x, f, frame);
     pass_on(&x->client, frame);
 }
 
@@ -629,7 +676,7 @@ static bool lose_server(struct end *e)
     bool is_alive = tasks_mono_ms(&e->of->relay->loop->tasks) - e->of->session_ms < SESSION_FRESH_MS;
     e->restores_left = is_alive ? RESTORES_MAX : 0;
     lose_session(e);
-    if (e->of->asked_by == e) e->of->asked_by = NULL;
+    forget_asked(e);
     look(e->of);
     return true;
 }

@@ -36,7 +36,7 @@ struct relay_choice {
 };
 
 struct rpc_relay_options {
-    /* *out is all zero before, but for its origin. f has no body: that stands behind it. Replies of a client go to the server that asked it last. */
+    /* *out is all zero before, but for its origin. f has no body: that stands behind it. Replies of a client go to the server that asked. */
     void (*choose)(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out);
     /* Where a server is: a port of this process, or NULL and its "host:port", valid until the next call. */
     struct local_port *(*place)(void *ctx, size_t server, struct slice *out_address);

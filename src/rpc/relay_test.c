@@ -197,6 +197,27 @@ TEST(relay, what_a_server_asks_is_answered_to_it)
     stop(s);
 }
 
+TEST(relay, two_servers_that_ask_at_once_each_get_an_answer)
+{
+    struct scene *s = start(2);
+    struct caller *c = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+    struct answer *asked[SERVERS];
+    answer_free(caller_call(c, FIRST, NULL, NULL, SLICE("x")));
+    answer_free(caller_call(c, SECOND, NULL, NULL, SLICE("x")));
+    for (int i = 0; i < SERVERS; i++) {
+        sim_call(s->servers[i].loop, ask_client, &s->servers[i]);
+        asked[i] = caller_asked(c, ASK, 1000);
+    }
+    for (int i = 0; i < SERVERS; i++) {
+        caller_answer(c, asked[i], RESPONSE_SUCCESS, (struct slice){NULL, 0}, SLICE("mine"));
+        answer_free(asked[i]);
+    }
+    sim_run_for(s->sim, 1000);
+    for (int i = 0; i < SERVERS; i++) EXPECT_EQ(s->servers[i].answers, 1);
+    caller_close(c);
+    stop(s);
+}
+
 TEST(relay, a_request_may_be_for_all_for_nobody_or_for_one_who_is_away)
 {
     struct scene *s = start(5);
