@@ -264,6 +264,7 @@ room(broker
     members/agreement.c
     members/guests.c
     members/members.c
+    members/silence.c
     members/tally.c
     members/view.c
     mirrors/append.c

@@ -109,6 +109,7 @@ flow_program(group_flow_test
     consuming/group_kit.c
     consuming/scale_flow.c
     consuming/stranded_flow.c
+    consuming/silence_flow.c
     consuming/sticky_flow.c
     operations/why_kit.c
     security/signed_caller.c

@@ -1,5 +1,7 @@
 #include "kit/test.h"
 
+#include "broker/members/silence.h"
+#include "codec/remoting/requests.h"
 #include "kit/caller.h"
 
 #include <stdlib.h>
@@ -49,12 +51,21 @@ static void on_written(void *ctx)
     write_queued(c);
 }
 
+static bool is_probe(const struct frame *f)
+{
+    return !(f->flag & FRAME_FLAG_RESPONSE) && f->code == REQUEST_GET_CONSUMER_STATUS_FROM_CLIENT &&
+           slice_eq(frame_get(f, SLICE("topic")), SLICE(SILENCE_PROBE_TOPIC));
+}
+
 static void take_frame(struct caller *c, size_t n)
 {
     struct answer *a = must_zero(sizeof *a);
     buf_put(&a->bytes, c->in.p, n);
     EXPECT_OK(frame_decode(a->bytes.p, n, &a->frame));
     list_add(&c->answers, &a->node);
+    if (!is_probe(&a->frame)) return;
+    caller_answer(c, a, RESPONSE_SUCCESS, SLICE(""), SLICE("{}"));
+    answer_free(a);
 }
 
 static void on_data(void *ctx, uint8_t *p, size_t n)

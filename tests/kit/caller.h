@@ -38,7 +38,7 @@ void caller_oneway(struct caller *c, int32_t code, const struct header_kind *kin
 /* The reply to a request that the server made. */
 void caller_answer(struct caller *c, const struct answer *asked, int32_t code, struct slice remark, struct slice body);
 
-/* Reads nothing more, or goes on. */
+/* Reads nothing more, or goes on. A caller that reads answers a broker's probes by itself. */
 void caller_pause(struct caller *c, bool paused);
 
 /* The reply to a request; waits for it. NULL: none came in time. */

@@ -37,6 +37,7 @@ struct sharer_list sharers_find(struct broker *b, const struct assignment_query 
     MEMBERS_EACH(g, node)
     {
         const struct member *m = MEMBER_OF(node);
+        if (!member_takes_queues(m)) continue;
         if (isolated && (m->class_id != class_id || !members_own_interest(g, m, q->topic)))
             continue;
         s.clients[s.count++] = slice_text(m->client->id);

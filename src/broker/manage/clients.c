@@ -176,7 +176,7 @@ void handle_check_client(struct broker *b, struct call *call)
     arena_done(&arena);
 }
 
-/* The ids of a group's consumers; a client that is connected twice for a moment counts once.
+/* The ids of a group's consumers that take queues; a client that is connected twice for a moment counts once.
  * A member that asks gets those of its subscription class. */
 static void list_consumers(struct member_group *g, const struct member *asker, struct arena *arena,
                            struct consumer_list *out)
@@ -185,7 +185,7 @@ static void list_consumers(struct member_group *g, const struct member *asker, s
     MEMBERS_EACH(g, node) {
         struct slice id = slice_text(MEMBER_OF(node)->client->id);
         if (asker && MEMBER_OF(node)->class_id != asker->class_id) continue;
-        if (map_put(&seen, id, g)) continue;
+        if (!member_takes_queues(MEMBER_OF(node)) || map_put(&seen, id, g)) continue;
         struct slice *item = arena_list_add(arena, (void **)&out->client_ids.items, &out->client_ids.count, sizeof *item);
         if (item) *item = id;
     }

@@ -95,6 +95,7 @@ struct client *members_client(struct members *m, struct call *call, struct slice
         c->conn = rpc_conn_ref(call->conn);
         list_init(&c->consumers);
         list_init(&c->producers);
+        silence_init(c, m->tasks);
         map_put(&m->clients, conn_key(call->conn, &id), c);
     }
     if (!c->id || !slice_eq(slice_text(c->id), client_id)) {
@@ -109,6 +110,7 @@ struct client *members_client(struct members *m, struct call *call, struct slice
     c->is_forwarded = call->frame && call->frame->flag & FRAME_FLAG_FORWARDED;
     entry_of(c)->will_reconnect = call->frame && call->frame->flag & FRAME_FLAG_RECONNECTS;
     c->seen_ms = tasks_mono_ms(m->tasks);
+    silence_note_heartbeat(c);
     return c;
 }
 
@@ -120,6 +122,7 @@ static void free_client(struct members *m, struct client *c)
     rpc_conn_unref(c->conn);
     free(c->id);
     timer_stop(m->tasks, &entry_of(c)->grace);
+    silence_done(c);
     free(entry_of(c));
 }
 
@@ -139,6 +142,30 @@ static void tell(struct member_group *g)
 }
 
 void members_rebalance(struct member_group *g) { tell(g); }
+
+bool member_takes_queues(const struct member *one)
+{
+    if (one->is_excluded) return false;
+    return one->client->silence.state == CLIENT_ANSWERS || one->group->count == 1;
+}
+
+static bool is_excluded(const struct member *one)
+{
+    const struct members *m = one->group->table;
+    return m->is_excluded && m->is_excluded(m->ctx, slice_text(one->group->name), slice_text(one->client->id));
+}
+
+void members_review_exclusions(struct member_group *g)
+{
+    bool has_changed = false;
+    MEMBERS_EACH(g, node) {
+        struct member *one = MEMBER_OF(node);
+        bool was_excluded = one->is_excluded;
+        one->is_excluded = is_excluded(one);
+        has_changed |= one->is_excluded != was_excluded;
+    }
+    if (has_changed) tell(g);
+}
 
 /* Of several forwarded connections without a direct one, the first counts. */
 bool members_is_alias(const struct member *one)
@@ -476,6 +503,7 @@ err_t members_consumer(struct members *m, struct client *c, const struct heartbe
         return e;
     }
     if (is_new) one = join(g, c);
+    one->is_excluded = is_excluded(one);
     member_set_kind(one, h->type, h->model, one->subscribed || is_told);
     g->type = h->type;
     g->model = h->model;

@@ -10,6 +10,7 @@
 
 #include "codec/body/body_heartbeat.h"
 #include "base/map.h"
+#include "broker/members/silence.h"
 #include "filter/filter.h"
 #include "rpc/rpc.h"
 
@@ -25,6 +26,7 @@ struct client {
     size_t producer_count;
     size_t counted_bytes;          /* of all its members */
     bool is_forwarded;             /* the connection is a follower's, on behalf of the client */
+    struct silence silence;
 };
 
 /* What a member asks for of one topic. */
@@ -57,6 +59,7 @@ struct member {
     struct interest *interests;
     size_t count;
     bool subscribed;               /* a heartbeat has listed its subscriptions, maybe none */
+    bool is_excluded;              /* an administrator has taken it out of its group */
     struct map first_pulls;        /* of a broadcasting consumer: see start_offsets/broadcast.c */
     /* The rest is set by broker/classes. Members share queues if they have the same class_id. */
     uint64_t class_id;             /* 0: it is in no subscription class */
@@ -103,6 +106,7 @@ struct members {
     void (*changed)(void *ctx, struct member_group *g);   /* consumers came, went or changed their topics; see NOTICE_… */
     const int32_t *consistency;    /* enum subscription_consistency; borrowed, may change */
     int32_t (*mode_of_group)(void *ctx, struct slice group);   /* NULL: *consistency for all */
+    bool (*is_excluded)(void *ctx, struct slice group, struct slice client_id);   /* NULL: none is */
     int64_t disagreements;         /* found so far */
     void (*view_changed)(void *ctx, struct member_group *g);   /* at once; a group that is gone has an empty view */
     void *ctx;
@@ -168,6 +172,11 @@ struct member *members_find(struct members *m, struct rpc_conn *conn, struct sli
 /* Returns whether the member is only the connection through a follower of a client that is in the
  * group by another connection too. Lists of members leave it out. */
 bool members_is_alias(const struct member *one);
+/* Returns whether the member gets a share of its group's queues: it is neither excluded nor, in a
+ * group of several, silent. Every list from which queues are allocated leaves out the others. */
+bool member_takes_queues(const struct member *one);
+/* Asks `is_excluded` again about each member, and tells the group if an answer has changed. */
+void members_review_exclusions(struct member_group *g);
 /* Tells the group's members to rebalance. */
 void members_rebalance(struct member_group *g);
 /* Writes what inconsistent subscriptions do to the group and what cures it; returns `text`. */

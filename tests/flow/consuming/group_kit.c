@@ -1,5 +1,7 @@
 #include "flow/consuming/group_kit.h"
 
+#include "base/text.h"
+#include "codec/body/body_assignment.h"
 #include "codec/body/body_heartbeat.h"
 
 #include <stdio.h>
@@ -27,13 +29,10 @@ void team_stop(struct team *t)
     free(t);
 }
 
-void team_connect(struct team *t, int slot, int broker)
+static struct buf encode_heartbeat(struct team *t, const struct consumer *c)
 {
-    struct consumer *c = &t->members[slot];
     struct subscription subscription;
     struct buf body = BUF_EMPTY;
-    if (c->links[broker]) caller_close(c->links[broker]);
-    c->links[broker] = world_connect(t->world, broker);
     EXPECT_OK(subscription_parse(slice_text(c->topic), slice_text(c->tags), &t->world->arena,
                                  &subscription));
     struct heartbeat_consumer consumer = {.group = SLICE("G"),
@@ -42,11 +41,71 @@ void team_connect(struct team *t, int slot, int broker)
                                           .subscriptions = {&subscription, 1}};
     struct heartbeat heartbeat = {.client_id = slice_text(c->id), .consumers = {&consumer, 1}};
     bean_encode(&heartbeat_bean, &heartbeat, JSON_RAW, &body);
+    return body;
+}
+
+void team_connect(struct team *t, int slot, int broker)
+{
+    struct consumer *c = &t->members[slot];
+    if (c->links[broker]) caller_close(c->links[broker]);
+    c->links[broker] = world_connect(t->world, broker);
+    struct buf body = encode_heartbeat(t, c);
     struct answer *a =
         caller_call(c->links[broker], REQUEST_HEART_BEAT, NULL, NULL, buf_slice(&body));
     EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
     answer_free(a);
     buf_done(&body);
+}
+
+void team_heartbeat(struct team *t, int slot)
+{
+    struct consumer *c = &t->members[slot];
+    struct buf body = encode_heartbeat(t, c);
+    for (int i = 0; i < WORLD_BROKERS_MAX; i++)
+        if (c->links[i])
+            caller_oneway(c->links[i], REQUEST_HEART_BEAT, NULL, NULL, buf_slice(&body));
+    buf_done(&body);
+}
+
+bool team_lists(struct team *t, int broker, int slot)
+{
+    char quoted[sizeof t->members[slot].id + 2];
+    snprintf(quoted, sizeof quoted, "\"%s\"", t->members[slot].id);
+    struct consumer_list_header header = {.consumer_group = SLICE("G")};
+    struct answer *a =
+        caller_call(t->world->brokers[broker].caller, REQUEST_GET_CONSUMER_LIST_BY_GROUP,
+                    &consumer_list_kind, &header, SLICE(""));
+    bool is_listed = text_contains(a->frame.body, quoted);
+    answer_free(a);
+    return is_listed;
+}
+
+int team_count_assigned(struct team *t, int broker, int slot)
+{
+    struct buf body = BUF_EMPTY;
+    struct assignment_list list;
+    struct assignment_query query = {slice_text(t->members[slot].id), SLICE("G"), MODEL_CLUSTERING,
+                                     SLICE("AVG"), SLICE("T")};
+    bean_encode(&assignment_query_bean, &query, JSON_STRICT, &body);
+    struct answer *a = caller_call(t->world->brokers[broker].caller, REQUEST_QUERY_ASSIGNMENT, NULL,
+                                   NULL, buf_slice(&body));
+    EXPECT_OK(bean_decode(&assignment_list_bean, a->frame.body, &t->world->arena, "reply", &list));
+    answer_free(a);
+    buf_done(&body);
+    return (int)list.assignments.count;
+}
+
+int team_count_notices(struct team *t, int slot)
+{
+    int count = 0;
+    sim_run_for(t->world->sim, NOTICED_MS);
+    for (int i = 0; i < WORLD_BROKERS_MAX; i++) {
+        struct caller *link = t->members[slot].links[i];
+        struct answer *a;
+        for (; link && (a = caller_asked(link, REQUEST_NOTIFY_CONSUMER_IDS_CHANGED, 0)); count++)
+            answer_free(a);
+    }
+    return count;
 }
 
 void team_join(struct team *t, int slot, struct consumer c)

@@ -40,6 +40,15 @@ void team_join(struct team *t, int slot, struct consumer c);
 void team_leave(struct team *t, int slot);
 /* Opens a new connection to one broker and sends a heartbeat, as after that broker's restart. */
 void team_connect(struct team *t, int slot, int broker);
+/* Sends a heartbeat on each of the member's connections, and does not wait. */
+void team_heartbeat(struct team *t, int slot);
+
+/* Returns whether the broker's list of the group's consumers has the member. */
+bool team_lists(struct team *t, int broker, int slot);
+/* Returns how many queues of T the broker assigns to the member. */
+int team_count_assigned(struct team *t, int broker, int slot);
+/* Returns how often the member was told to rebalance since the last call. */
+int team_count_notices(struct team *t, int slot);
 
 /* Runs an admin command. It must end with `status` and print `part`. */
 void team_admin(struct team *t, const char *line, enum admin_status status, const char *part);
