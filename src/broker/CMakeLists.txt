@@ -159,6 +159,7 @@ room(broker
     resize/drain_state/receivers.c
     filters/feature.c
     filters/filters.c
+    filters/mistakes.c
     forecast/changes.c
     forecast/forecast.c
     forecast/lite_expiry.c

@@ -6,6 +6,7 @@ room(filter
     sql_evaluate.c
     sql_explain.c
     sql_lexer.c
+    sql_unread.c
   TESTS
     bloom_test.c
     java_number_test.c

@@ -8,6 +8,7 @@
 #ifndef SKYLARK_FILTER_FILTER_H
 #define SKYLARK_FILTER_FILTER_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
 
@@ -39,6 +40,11 @@ enum filter_verdict {
 /* Copies the expression. */
 err_t filter_compile(struct slice expression, struct filter **out) MUST_CHECK;
 void filter_free(struct filter *f);
+/* Returns whether text follows the complete expression, as in "name LIKE 'a%'". It is not read. */
+bool filter_has_unread(const struct filter *f);
+/* For such a filter, appends two sentences without the last period: what is read and what is not,
+ * and the likely mistake. `expression` is the one that was compiled. */
+void filter_describe_unread(const struct filter *f, struct slice expression, struct buf *out);
 /* `properties` as in a record: name 0x01 value 0x02, repeated; anything else in it is passed over. */
 enum filter_verdict filter_evaluate(const struct filter *f, struct slice properties);
 /* One operand of a chain of ANDs or ORs, or all of an expression without one. */

@@ -53,6 +53,7 @@ struct filter {
     const struct sql_text *items;       /* sorted by length, then by bytes, within each list */
     const struct slice *names;
     const uint8_t *text;
+    struct sql_text unread;             /* what follows the complete expression; n 0: nothing */
     uint32_t root;
     uint32_t parts;
     uint32_t names_count;

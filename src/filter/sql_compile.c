@@ -473,6 +473,8 @@ static struct filter *gather(const struct parser *p, uint32_t root)
     f->names_count = p->names_count;
     f->parts = (uint32_t)(p->nodes.n / sizeof(struct sql_node)) - 1;
     f->root = root;
+    f->unread.at = (uint32_t)(p->token.source.p - p->whole.p);
+    f->unread.n = (uint32_t)p->whole.n - f->unread.at;
     index_names(f);
     return f;
 }

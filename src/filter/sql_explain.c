@@ -53,7 +53,8 @@ static void tell_chain(const struct explanation *x, const struct sql_node *chain
 static void tell_all(const struct explanation *x)
 {
     const struct sql_node *root = &x->f->nodes[x->f->root];
-    struct filter_clause whole = {.text = slice_trim(x->expression), .verdict = sql_evaluate(x->f, x->f->root, x->values)};
+    struct slice read = slice_of(x->expression.p, x->f->unread.at);
+    struct filter_clause whole = {.text = slice_trim(read), .verdict = sql_evaluate(x->f, x->f->root, x->values)};
     if (is_chain(x, root)) tell_chain(x, root, 0);
     else tell(x, x->f->root, &whole);
 }

@@ -325,3 +325,38 @@ TEST(explain, what_does_not_compile_is_told_and_the_longest_chain_is_explained)
     buf_done(&text);
     buf_done(&out);
 }
+
+/* `part` NULL: all of the expression is read. */
+static void expect_unread(const char *expression, const char *part)
+{
+    struct filter *f;
+    struct buf text = BUF_EMPTY;
+    EXPECT_OK(filter_compile(slice_text(expression), &f));
+    EXPECT_EQ(filter_has_unread(f), part != NULL);
+    if (part) filter_describe_unread(f, slice_text(expression), &text);
+    buf_put_u8(&text, 0);
+    if (part && !strstr((char *)text.p, part)) fail_msg("%s", (char *)text.p);
+    buf_done(&text);
+    filter_free(f);
+}
+
+TEST(unread, text_after_a_complete_expression_is_quoted_with_the_likely_mistake)
+{
+    expect_unread("name LIKE 'sh%'",
+                  "only \"name\"; the text \"LIKE 'sh%'\" is not read. There is no LIKE");
+    expect_unread("a = 'it''s' AND b like 'x' OR c = 1",
+                  "only \"a = 'it''s' AND b\"; the text \"like 'x' OR c = 1\" is not read. There");
+    expect_unread("x-env = 'gray'",
+                  "only \"x\"; the text \"-env = 'gray'\" is not read. A property name");
+    expect_unread("a = 1 b = 2", "the text \"b = 2\" is not read. Join");
+    expect_unread("(a = 1)) OR b = 2", "the text \") OR b = 2\" is not read");
+    expect_unread("a = 05", "only \"a = 0\"; the text \"5\"");
+    expect_clauses("b LIKE 'x'", "b-\n");
+}
+
+TEST(unread, spaces_and_comments_are_no_mistake)
+{
+    expect_unread("a = -1", NULL);
+    expect_unread(" a = 'x-y LIKE' \n", NULL);
+    expect_unread("a = 1 /* one */ -- only\n", NULL);
+}

@@ -48,6 +48,12 @@ static struct slice explain_sql(struct job *j, struct slice expression, const st
     struct filter *filter = NULL;
     err_t e = filter_compile(expression, &filter);
     bool matches = !e && filter_evaluate(filter, m->properties) == FILTER_TRUE;
+    if (!e && !matches && filter_has_unread(filter)) {
+        struct buf text = BUF_EMPTY;
+        filter_describe_unread(filter, expression, &text);
+        x.first = job_text(j, "%.*s", SLICE_ARG(buf_slice(&text)));
+        buf_done(&text);
+    }
     filter_free(filter);
     if (matches) return (struct slice){0};
     if (!e) e = filter_explain(expression, m->properties, note_clause, &x);

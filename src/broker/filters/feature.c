@@ -1,5 +1,6 @@
 #include "broker/feature.h"
 #include "broker/filters/filters.h"
+#include "broker/filters/mistakes.h"
 #include "broker/replicated/replicated.h"
 
 static err_t open_filters(struct broker *b)
@@ -17,15 +18,18 @@ static err_t open_filters(struct broker *b)
 static void tidy_filters(struct broker *b)
 {
     filters_tidy(b->filters, b->cfg->broker.filter_keep_ms);
+    filter_mistakes_expire(b);
 }
 
 static err_t close_filters(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
+    filter_mistakes_done(b);
     return filters_close(b->filters);
 }
 
 const struct feature filters_feature = {
+    .state_bytes = sizeof(struct filter_mistakes),
     .open = open_filters,
     .tick = tidy_filters,
     .close = close_filters,

@@ -347,6 +347,13 @@ static void compile(const struct member *one, struct interest *x)
     const struct subscription *s = &x->subscription;
     if (!slice_eq(s->type, SLICE("SQL92"))) return;
     err_t e = filter_compile(s->expression, &x->filter);
+    if (!e && filter_has_unread(x->filter)) {
+        struct buf text = BUF_EMPTY;
+        filter_describe_unread(x->filter, s->expression, &text);
+        log_warn("filter.text_unread group=\"%s\" topic=\"%.*s\" client=\"%s\" text=\"%.*s\"",
+                 one->group->name, SLICE_ARG(s->topic), one->client->id, SLICE_ARG(buf_slice(&text)));
+        buf_done(&text);
+    }
     if (!e) return;
     log_warn("filter.refused group=\"%s\" topic=\"%.*s\" client=\"%s\" text=\"%s\"", one->group->name, SLICE_ARG(s->topic), one->client->id,
              err_text(e));

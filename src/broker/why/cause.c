@@ -216,6 +216,18 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "check_filter",
          .remedy =
              "Correct the subscription, and reset the consumer offset to get the skipped messages"},
+    [CAUSE_FILTER_INVALID] = {.name = "filter_invalid",
+                              .remedy_name = "check_filter",
+                              .remedy = "Correct the filter; until then the messages wait"},
+    [CAUSE_FILTER_TEXT_UNREAD] =
+        {.name = "filter_text_unread",
+         .remedy_name = "check_filter",
+         .remedy = "Correct the filter, and reset the consumer offset to get the skipped messages",
+         .outside_lag = true},
+    [CAUSE_FILTER_IGNORED] = {.name = "filter_ignored",
+                              .remedy_name = "check_filter",
+                              .remedy = "Correct the filter in the consumer",
+                              .outside_lag = true},
     [CAUSE_SLOW_MESSAGE] =
         {.name = "slow_message",
          .remedy_name = "unblock_listener",

@@ -232,8 +232,10 @@ static void read_filter(struct story *s, const struct class_report *class, struc
     struct verdict_filter filter;
     if (!verdict_open(s->broker, r->group, class, s->header->topic, &filter)) return;
     const struct subscription *subscription = &filter.subscription;
-    r->filter_type = subscription_is_tag(subscription->type) ? SLICE("TAG") : SLICE("SQL92");
-    r->filter = subscription->expression.n ? keep(s, subscription->expression) : SLICE("*");
+    bool is_all = filter.is_ignored || !subscription->expression.n;
+    r->filter_type =
+        is_all || subscription_is_tag(subscription->type) ? SLICE("TAG") : SLICE("SQL92");
+    r->filter = is_all ? SLICE("*") : keep(s, subscription->expression);
     s->filters_bytes += r->filter.n;
     verdict_close(&filter);
 }

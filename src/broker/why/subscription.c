@@ -204,6 +204,22 @@ static void sample_topic(struct diagnosis *diagnosis, const struct verdict_filte
         findings_describe(diagnosis, "%s. %s", text, mistake);
 }
 
+/* Returns whether the filter cannot mean what it says. A sample of messages would then mislead. */
+static bool check_mistake(struct diagnosis *diagnosis, const struct verdict_filter *filter)
+{
+    const char *mistake = verdict_describe_mistake(filter, diagnosis->answer);
+    if (!mistake) return false;
+    enum cause cause = CAUSE_FILTER_INVALID;
+    if (filter->sql) cause = CAUSE_FILTER_TEXT_UNREAD;
+    if (filter->is_ignored) cause = CAUSE_FILTER_IGNORED;
+    if (findings_add(diagnosis, cause, 1)) {
+        findings_describe(diagnosis, "group %.*s subscribes to topic %.*s with \"%.*s\", but %s",
+                          SLICE_ARG(diagnosis->group), SLICE_ARG(diagnosis->topic),
+                          SLICE_ARG(answer_excerpt(filter->subscription.expression)), mistake);
+    }
+    return true;
+}
+
 /* Returns whether the scope is known to filter the topic. */
 static bool check_filter(struct diagnosis *diagnosis, const struct topic *topic)
 {
@@ -213,7 +229,7 @@ static bool check_filter(struct diagnosis *diagnosis, const struct topic *topic)
         return false;
     }
     bool filters = !verdict_matches_all(&filter);
-    if (filters) {
+    if (filters && !check_mistake(diagnosis, &filter)) {
         if (diagnosis->skips_messages || diagnosis->messages_sampled >= SAMPLED_MAX) {
             diagnosis->unchecked[UNCHECKED_MESSAGES] = true;
         } else {

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/text.h"
+#include "broker/filters/mistakes.h"
 #include "broker/pop/progress.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/stored/properties.h"
@@ -22,6 +23,7 @@ static const char *verdict_text(enum filter_verdict v)
 static enum filter_verdict verdict_of(const struct verdict_filter *x, const struct message *m)
 {
     const struct subscription *s = &x->subscription;
+    if (x->is_ignored) return FILTER_TRUE;
     if (!subscription_is_tag(s->type))
         return x->sql ? filter_evaluate(x->sql, m->properties) : FILTER_FAILED;
     if (subscription_is_all(s)) return FILTER_TRUE;
@@ -84,12 +86,29 @@ static void tell_clauses(const struct subscription *s, const struct message *m, 
         answer_say(a, "the message at offset %lld does not match the group's filter: %.*s; the "
                    "group subscribes to \"%.*s%s\"" FILTER_ADVICE, (long long)m->queue_offset,
                    (int)all.first.n, (const char *)all.first.p, SLICE_ARG(expression), expression.n < s->expression.n ? "..." : "");
-    if (e)
+    if (e && v != FILTER_TRUE)
         answer_say(a, "the group's SQL92 filter is invalid: %s. Correct it in the consumer",
                    err_text(e));
     err_free(e);
     buf_done(&all.text);
     buf_done(&all.first);
+}
+
+const char *verdict_describe_mistake(const struct verdict_filter *x, struct answer_text *a)
+{
+    if (subscription_is_tag(x->subscription.type)) return NULL;
+    if (x->sql && !filter_has_unread(x->sql)) return NULL;
+    struct buf text = BUF_EMPTY;
+    struct filter *none = NULL;
+    err_t e = x->sql ? NULL : filter_compile(x->subscription.expression, &none);
+    if (x->sql) filter_describe_unread(x->sql, x->subscription.expression, &text);
+    if (e) buf_put_text(&text, err_text(e));
+    if (x->is_ignored) buf_put_text(&text, ". Pulls ignore it, and get every message");
+    const char *result = answer_format(a, "%.*s", SLICE_ARG(buf_slice(&text)));
+    err_free(e);
+    filter_free(none);
+    buf_done(&text);
+    return result;
 }
 
 const char *verdict_name_clause(const struct verdict_filter *x, const struct message *m, struct answer_text *a)
@@ -138,6 +157,11 @@ void verdict_tell(const struct verdict_filter *x, const struct message *m, struc
     enum filter_verdict v = verdict_of(x, m);
     answer_fact(a, "subscription", "%.*s", SLICE_ARG(s->expression));
     answer_fact(a, "verdict", "%s", verdict_text(v));
+    const char *mistake = verdict_describe_mistake(x, a);
+    if (mistake) answer_fact(a, "filterMistake", "%s", mistake);
+    if (mistake && x->sql && v != FILTER_TRUE)
+        answer_say(a, "the message at offset %lld does not match the group's filter: %s" FILTER_ADVICE,
+                   (long long)m->queue_offset, mistake);
     if (subscription_is_tag(s->type)) tell_tags(s, m, v, a);
     else tell_clauses(s, m, v, a);
 }
@@ -165,8 +189,8 @@ static bool compile(struct slice topic, bool sql, struct slice expression,
     return usable;
 }
 
-bool verdict_open(struct broker *b, struct slice group, const struct class_report *class,
-                  struct slice topic, struct verdict_filter *out)
+static bool open_declared(struct broker *b, struct slice group, const struct class_report *class,
+                          struct slice topic, struct verdict_filter *out)
 {
     *out = (struct verdict_filter){.arena = ARENA_EMPTY};
     for (size_t i = 0; class && i < class->filters.count; i++) {
@@ -186,6 +210,24 @@ bool verdict_open(struct broker *b, struct slice group, const struct class_repor
     bool sql = false;
     const char *text = pop_progress_expression(b, group, topic, &sql);
     return text && compile(topic, sql, slice_text(text), out);
+}
+
+bool verdict_open(struct broker *b, struct slice group, const struct class_report *class,
+                  struct slice topic, struct verdict_filter *out)
+{
+    bool is_declared = open_declared(b, group, class, topic, out);
+    const struct filter_mistake *used = filter_mistakes_find(b, group, topic);
+    if (!used || (class && !is_declared)) return is_declared;
+    if (is_declared) {
+        /* A pull consumer of the Java client declares "*", and sends its filter with each pull. */
+        bool is_same = slice_eq(slice_trim(out->subscription.expression), slice_trim(used->expression));
+        if (!is_same && (class || !verdict_matches_all(out))) return true;
+        verdict_close(out);
+    }
+    *out = (struct verdict_filter){.arena = ARENA_EMPTY};
+    compile(topic, true, used->expression, out);
+    out->is_ignored = used->is_ignored && !out->sql;
+    return true;
 }
 
 void verdict_close(struct verdict_filter *x)

@@ -10,6 +10,7 @@
 struct verdict_filter {
     struct subscription subscription;
     struct filter *sql; /* NULL for tags, and for an invalid expression */
+    bool is_ignored;    /* It is invalid, and pulls with it get every message. */
     struct arena arena;
 };
 
@@ -20,6 +21,8 @@ bool verdict_open(struct broker *b, struct slice group, const struct class_repor
 void verdict_close(struct verdict_filter *x);
 bool verdict_matches(const struct verdict_filter *x, const struct message *m);
 bool verdict_matches_all(const struct verdict_filter *x);
+/* Describes an SQL92 filter that is invalid or has unread text. Returns NULL for any other. */
+const char *verdict_describe_mistake(const struct verdict_filter *x, struct answer_text *a);
 /* Returns the first SQL92 clause that excludes the message, and why; "" for tags. */
 const char *verdict_name_clause(const struct verdict_filter *x, const struct message *m, struct answer_text *a);
 /* Returns a sentence about syntax that a tag expression has but tags do not support, or NULL. */

@@ -1,6 +1,8 @@
 /* How `why`, `doctor` and the history tell consumers that are slow, fail or acknowledge late. */
 #include "flow/operations/outcome_kit.h"
 
+#include "base/log.h"
+
 static void wait_seconds(struct team *t, int64_t seconds)
 {
     sim_run_for(t->world->sim, seconds * 1000);
@@ -357,5 +359,75 @@ TEST(outcomes, doctor_warns_of_a_filter_until_it_has_matched)
     kit_pull(t, 0, 0, 3);
     kit_commit(t, 0, 12);
     expect_in_doctor(t, "fine filter_matches_nothing G");
+    team_stop(t);
+}
+
+/* --- filters that cannot mean what they say --- */
+
+static struct buf filter_log;
+
+static void keep_filter_line(void *ctx, enum log_level level, const char *text)
+{
+    (void)ctx;
+    (void)level;
+    if (!strncmp(text, "filter.", strlen("filter."))) buf_printf(&filter_log, "%s\n", text);
+}
+
+static void watch_filter_log(void)
+{
+    static const struct log_sink sink = {LOG_WARN, keep_filter_line};
+    log_set_sink(&sink);
+}
+
+static void expect_one_filter_line(const char *event, const char *part)
+{
+    log_set_sink(NULL);
+    buf_put_u8(&filter_log, 0);
+    const char *text = (const char *)filter_log.p;
+    if (!strstr(text, event) || !strstr(text, part) || strchr(text, '\n')[1]) fail_msg("%s", text);
+    buf_done(&filter_log);
+}
+
+static void declare_sql(struct team *t, const char *sql)
+{
+    struct subscription s = {
+        .topic = SLICE("T"), .expression = slice_text(sql), .type = SLICE("SQL92"), .version = 9};
+    struct heartbeat_consumer consumer = {
+        .group = SLICE("G"), .type = CONSUME_PASSIVELY, .subscriptions = {&s, 1}};
+    struct heartbeat heartbeat = {.client_id = SLICE("c0"), .consumers = {&consumer, 1}};
+    struct buf body = BUF_EMPTY;
+    consumer.model = MODEL_CLUSTERING;
+    bean_encode(&heartbeat_bean, &heartbeat, JSON_RAW, &body);
+    answer_free(
+        caller_call(t->members[0].links[0], REQUEST_HEART_BEAT, NULL, NULL, buf_slice(&body)));
+    buf_done(&body);
+}
+
+TEST(filter_mistakes, unread_text_in_a_heartbeat_is_logged_and_quoted_by_why)
+{
+    struct team *t = start_pulling("*", 3);
+    watch_filter_log();
+    declare_sql(t, "TAGS LIKE 'm%'");
+    declare_sql(t, "TAGS LIKE 'm%'");
+    expect_one_filter_line("filter.text_unread group=\"G\" topic=\"T\"", "There is no LIKE");
+    kit_commit(t, 0, 3);
+    kit_expect_causes(t, "filter_text_unread");
+    team_expect(t, "LIKE 'm%'");
+    team_admin(t, "why message T m0 G", ADMIN_FINE,
+               "means only \"TAGS\"; the text \"LIKE 'm%'\" is not read");
+    expect_in_doctor(t, "look filter_text_unread G");
+    declare_sql(t, "TAGS STARTSWITH 'm'");
+    kit_expect_gone(t, "filter_text_unread");
+    team_stop(t);
+}
+
+TEST(filter_mistakes, an_invalid_filter_in_a_heartbeat_is_the_first_cause)
+{
+    struct team *t = start_pulling("*", 3);
+    declare_sql(t, "a > 'abc'");
+    kit_pull(t, 0, 0, 0);
+    team_admin(t, "why group G", ADMIN_FINE, "but the SQL92 expression is invalid at character 5");
+    inspect_run(t, "why group G");
+    EXPECT(strstr(t->output, "\"filter_invalid\"") && !strstr(t->output, "matches_nothing"));
     team_stop(t);
 }
