@@ -2,6 +2,7 @@
 #include "flow/operations/outcome_kit.h"
 
 #include "base/log.h"
+#include "codec/body/body_heartbeat.h"
 
 static void wait_seconds(struct team *t, int64_t seconds)
 {
