@@ -14,6 +14,7 @@ room(proxy
     access/rpc_rules.c
     access/user_limits.c
     consume/ack_message.c
+    consume/batch_size.c
     consume/change_invisible.c
     consume/consumption.c
     consume/dead_letter.c
@@ -27,7 +28,9 @@ room(proxy
     consume/lite_subscription.c
     consume/message_out.c
     consume/offsets.c
+    consume/other_topics.c
     consume/poll.c
+    consume/prefetch.c
     consume/pull_message.c
     consume/receive_message.c
     consume/subscription.c
@@ -49,11 +52,13 @@ room(proxy
     session/clients.c
     session/connections.c
     session/heartbeat.c
+    session/presence.c
     session/questions.c
     session/settings.c
     session/telemetry.c
   TESTS
     checks_test.c
+    consume/prefetch_test.c
     message_test.c
     remoting_test.c
     routing/facts_test.c

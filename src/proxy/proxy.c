@@ -48,6 +48,7 @@ static void authorize_and_serve(struct request *r, const struct principal *princ
 {
     bool has_id = !is_blank(r->client_id);
     client_key_bind(r, principal);
+    presence_note_call(r->client);
     err_t e = access_authorize(r);
     if (e) access_refuse(r, e);
     else if (has_id) user_limits_serve(r);
@@ -133,8 +134,13 @@ static void half_closed(void *ctx, struct grpc_call *c)
 static void gone(void *ctx, struct grpc_call *c)
 {
     const enum call_data *data = grpc_call_data(c);
-    if (*data == CALL_STREAM) telemetry_gone(ctx, c);
-    else if (*data == CALL_REQUEST) leave_request(grpc_call_data(c));
+    if (*data == CALL_STREAM) {
+        telemetry_gone(ctx, c);
+    } else if (*data == CALL_REQUEST) {
+        struct request *r = grpc_call_data(c);
+        presence_note_cut(clients_find(&r->proxy->clients, r->client_id));
+        leave_request(r);
+    }
 }
 
 /* --- the proxy --- */
@@ -187,6 +193,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     user_limits_init(p);
     clients_init(&p->clients, p);
     handles_init(&p->handles, p);
+    presence_init(p);
     transactions_init(&p->transactions, p);
     questions_init(&p->questions, p);
     saver_init_config(&p->config_saver, o->fs, p->tasks, o->config, CONFIG_PROXY);
@@ -267,6 +274,7 @@ void proxy_free(struct proxy *p)
     p->ending = true;
     timer_stop(p->tasks, &p->scan);
     end_requests(p);
+    timer_stop(p->tasks, &p->presence_scan);
     user_limits_done(p);
     announcer_free(p->announcer);
     assert(!p->polls.count && !p->early.count);

@@ -62,6 +62,7 @@ struct proxy {
     struct map early;              /* client id -> struct list of requests that wait for its settings (early.c) */
     size_t poll_count;             /* of receives under way */
     struct timer scan;             /* of clients, handles, transactions, brokers */
+    struct timer presence_scan;    /* See session/presence.h. */
     uint64_t scans;
     struct saver config_saver;     /* path NULL: changes by request last until the end of the process */
     struct pb_out out;             /* of the answer that is being written */

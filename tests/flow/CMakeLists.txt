@@ -75,11 +75,13 @@ flow_program(grpc_flow_test
     grpc/grpc_lite_flow.c
     grpc/grpc_offset_flow.c
     grpc/grpc_order_flow.c
+    grpc/grpc_push_flow.c
     grpc/grpc_receive_flow.c
     grpc/grpc_relay_flow.c
     grpc/grpc_route_flow.c
     grpc/grpc_send_flow.c
     grpc/grpc_settings_flow.c
+    grpc/grpc_topics_flow.c
     grpc/grpc_transaction_flow.c
     grpc/grpc_why_flow.c
     operations/why_kit.c

@@ -1,6 +1,7 @@
 #include "proxy/consume/consumption.h"
 
 #include "base/log.h"
+#include "proxy/consume/poll.h"
 
 #include <stdlib.h>
 
@@ -9,6 +10,9 @@ static const int64_t steps_ms[] = {60000, 180000, 300000, 600000, 1800000, 36000
 enum { STEPS = sizeof steps_ms / sizeof *steps_ms };
 /* A client may not repeat a failed acknowledgement, so renewal ends this long after one. */
 enum { RENEW_AFTER_FAILED_CALL_MS = 300000 };
+/* Messages that were delivered closer together may have been started in any order. */
+enum { SAME_DELIVERY_MS = 100 };
+enum { SPREAD_MS = 60000 };
 
 struct held {
     struct list_node node;           /* of the client's */
@@ -17,6 +21,8 @@ struct held {
     char *key, *group, *topic, *text, *lite_topic;
     struct held_message message;     /* what these say */
     int64_t since_ms;                /* wall */
+    int64_t delivered_ms;            /* mono */
+    int64_t position;                /* how many its client held with it */
     int64_t failed_call_ms;          /* wall; of the client's last failed call, 0: none */
     int32_t reconsume_times;
     size_t renewals, failures;
@@ -67,10 +73,20 @@ static void use_text(struct held *h, struct slice text)
     if (!receipt_handle_parse(h->message.text, &h->message.handle)) h->message.handle = (struct receipt_handle){.log_offset = -1};
 }
 
+static void detach(struct held *h)
+{
+    struct client *c = h->client;
+    if (!c) return;
+    list_remove(&h->node);
+    h->client = NULL;
+    c->held--;
+    poll_note_room(h->all->proxy, c);
+}
+
 static void held_free(struct held *h)
 {
     if (map_get(&h->all->by_key, slice_text(h->key)) == h) map_remove(&h->all->by_key, slice_text(h->key));
-    list_remove(&h->node);
+    detach(h);
     free(h->key);
     free(h->group);
     free(h->topic);
@@ -97,6 +113,11 @@ void handles_add(struct handles *all, struct client *c, const struct held_messag
     h->message = (struct held_message){.group = slice_text(h->group), .topic = slice_text(h->topic), .lite_topic = slice_text(h->lite_topic)};
     use_text(h, m->text);
     h->since_ms = now_ms(all->proxy);
+    h->delivered_ms = tasks_mono_ms(all->proxy->tasks);
+    prefetch_note_delivery(&c->prefetch, c->held, h->delivered_ms);
+    h->position = ++c->held;
+    if (!c->held_since_ms) c->held_since_ms = h->message.handle.pop_ms;
+    presence_watch(all->proxy);
     h->reconsume_times = reconsume_times;
     list_init(&h->waiting);
     list_add(&c->handles, &h->node);
@@ -104,11 +125,25 @@ void handles_add(struct handles *all, struct client *c, const struct held_messag
     buf_done(&key);
 }
 
-size_t handles_count(const struct client *c, size_t most)
+static const struct held *oldest(const struct client *c) { return c->held ? LIST_OWNER(c->handles.head.next, struct held, node) : NULL; }
+
+struct broker_peer *handles_first_broker(const struct handles *all, const struct client *c)
 {
-    size_t n = 0;
-    for (const struct list_node *node = c->handles.head.next; node != &c->handles.head && n < most; node = node->next) n++;
-    return n;
+    return c->held ? brokers_find(&all->proxy->brokers, oldest(c)->message.handle.broker) : NULL;
+}
+
+int64_t handles_oldest_ms(const struct handles *all, const struct client *c)
+{
+    return c->held ? tasks_mono_ms(all->proxy->tasks) - oldest(c)->delivered_ms : 0;
+}
+
+bool handles_are_spread(const struct proxy *p, const struct client *c) { return tasks_mono_ms(p->tasks) < c->spread_until_ms; }
+
+/* An older message may be from before a restart of the proxy, or was given back. */
+static void note_unknown(struct request *r, const struct held_message *m)
+{
+    struct client *c = clients_find(&r->proxy->clients, r->client_id);
+    if (c && c->held_since_ms && m->handle.pop_ms > c->held_since_ms) c->spread_until_ms = tasks_mono_ms(r->proxy->tasks) + SPREAD_MS;
 }
 
 bool handles_wait(struct handles *all, struct request *r, const struct held_message *m, void (*again)(struct request *r))
@@ -125,6 +160,7 @@ bool handles_wait(struct handles *all, struct request *r, const struct held_mess
 struct held *handles_borrow(struct handles *all, struct request *r, struct held_message *m)
 {
     struct held *h = find(all, r->client_id, m);
+    if (!h) note_unknown(r, m);
     if (!h || h->busy) return NULL;
     struct receipt_handle asked = m->handle;
     m->text = arena_copy(&r->arena, h->message.text);
@@ -162,9 +198,22 @@ static void release(struct held *h, bool drop)
     resume(&waiting);
 }
 
+static void note_finish(const struct held *h)
+{
+    int64_t now = tasks_mono_ms(h->all->proxy->tasks);
+    struct finished_message finished = {.held_ms = now - h->delivered_ms, .position = h->position};
+    LIST_EACH(&h->client->handles, node) {
+        const struct held *earlier = LIST_OWNER(node, struct held, node);
+        if (earlier->delivered_ms > h->delivered_ms - SAME_DELIVERY_MS) break;
+        finished.overtaken += !earlier->busy;
+    }
+    prefetch_note_finish(&h->client->prefetch, &finished, now);
+}
+
 void handles_return(struct held *h, bool settled)
 {
     if (!h) return;
+    if (settled && h->client) note_finish(h);
     if (!settled) h->failed_call_ms = now_ms(h->all->proxy);
     release(h, settled);
 }
@@ -258,11 +307,11 @@ void handles_scan(struct handles *all)
 
 void handles_give_back(struct handles *all, struct client *c)
 {
+    c->held_since_ms = 0;
     LIST_EACH(&c->handles, node) {
         struct held *h = LIST_OWNER(node, struct held, node);
         if (h->busy) {
-            list_remove(&h->node);
-            h->client = NULL;
+            detach(h);
         } else {
             consumption_give_back(all->proxy, &h->message, false);
             held_free(h);

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/slice.h"
 
+struct broker_peer;
 struct client;
 struct held;
 struct held_message;
@@ -24,8 +25,13 @@ struct handles {
 
 void handles_init(struct handles *h, struct proxy *p);
 void handles_done(struct handles *h);
-/* Of this client, at most `most` are counted. */
-size_t handles_count(const struct client *c, size_t most);
+/* Returns the broker of the client's oldest message, or NULL. */
+struct broker_peer *handles_first_broker(const struct handles *h, const struct client *c);
+/* Returns how long the client has held its oldest message; 0 if it holds none. */
+int64_t handles_oldest_ms(const struct handles *h, const struct client *c);
+/* Returns whether the client has lately finished a message here that another proxy had delivered. A load balancer then spreads
+ * its calls, so this proxy knows neither what it holds nor whether it is silent. */
+bool handles_are_spread(const struct proxy *p, const struct client *c);
 /* From now on the message is renewed for the client. */
 void handles_add(struct handles *h, struct client *c, const struct held_message *m, int32_t reconsume_times);
 /* If a renewal or another request is using the message's handle, again(r) runs when that is over.

@@ -4,6 +4,7 @@
 #include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
+#include "proxy/consume/other_topics.h"
 #include "proxy/status.h"
 #include "proxy/consume/subscription.h"
 
@@ -34,12 +35,20 @@ int64_t poll_left_ms(const struct poll *p)
     return left > 0 ? left : 0;
 }
 
+static void leave_watches(struct poll *p)
+{
+    for (size_t i = 0; i < p->count; i++) watch_leave(&p->branches[i]);
+}
+
 /* Nothing waits any more; the request is still to be ended, and the poll with it. */
 static struct request *let_go(struct poll *p)
 {
     struct request *r = p->request;
     timer_stop(r->proxy->tasks, &p->end);
-    for (size_t i = 0; i < p->count; i++) watch_leave(&p->branches[i]);
+    timer_stop(r->proxy->tasks, &p->resume);
+    leave_watches(p);
+    other_topics_note_end(p);
+    list_remove(&p->in_client);
     err_free(p->failure);
     load_claim_release(&p->waiting);
     r->proxy->poll_count--;
@@ -103,7 +112,7 @@ static bool is_empty_reply(int32_t code)
     return code == RESPONSE_PULL_NOT_FOUND || code == RESPONSE_POLLING_TIMEOUT || code == RESPONSE_PULL_RETRY_IMMEDIATELY;
 }
 
-static void serve(struct poll *p, struct branch *b, const struct delivery *d, bool more)
+static void serve(struct poll *p, struct branch *b, const struct delivery *d)
 {
     struct request *r = p->request;
     bool at_once = !b->watch && !p->plain;
@@ -113,7 +122,7 @@ static void serve(struct poll *p, struct branch *b, const struct delivery *d, bo
         if (at_once) proxy_count(r->proxy, METRIC_POLLS_AT_ONCE, 1);
         delivery_send(d);
     }
-    watch_served(b, more);
+    watch_served(b);
     poll_free(p);
 }
 
@@ -137,7 +146,7 @@ static void on_dropped(void *ctx)
     p->popping = NULL;
     /* With its attempt id the poll would get the message that it failed to drop again at once. */
     if (p->delivery.drop_failed) p->q.attempt_id = (struct slice){NULL, 0};
-    if (p->delivery.count) serve(p, b, &p->delivery, p->more);
+    if (p->delivery.count) serve(p, b, &p->delivery);
     else filtered(p, b);
 }
 
@@ -153,7 +162,7 @@ static void on_found(struct poll *p, struct branch *b, const struct frame *frame
         go_on(p);
         return;
     }
-    p->more = h.rest_num > 0;
+    p->rest = h.rest_num;
     p->popping = b;   /* the poll neither ends nor pops again until the drops are done */
     delivery_drop(&p->delivery, on_dropped, b);
 }
@@ -191,8 +200,9 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
 static void send_pop(struct poll *p, struct branch *b, int64_t wait_ms)
 {
     const struct poll_question *q = &p->q;
+    p->requested = batch_size(p, b);
     struct pop_header h = {
-        .consumer_group = q->group, .topic = q->topic, .queue_id = ALL_QUEUES, .max_msg_nums = q->batch, .invisible_time = q->invisible_ms,
+        .consumer_group = q->group, .topic = q->topic, .queue_id = ALL_QUEUES, .max_msg_nums = p->requested, .invisible_time = q->invisible_ms,
         .poll_time = wait_ms, .born_time = 0, .init_mode = FROM_END, .exp_type = q->filter.type, .exp = q->filter.text, .order = q->fifo,
         .attempt_id = p->attempt_id, .bname = slice_text(b->broker->name), .group_order = q->fifo && p->request->proxy->cfg->group_order,
     };
@@ -242,17 +252,33 @@ static void on_wait_refused(struct load_claim *claim)
     timer_start(p->request->proxy->tasks, &p->end, 0);
 }
 
-static void wait_everywhere(struct poll *p)
+static void join_watches(struct poll *p)
 {
-    p->waiting.revoked = on_wait_refused;
-    if (!user_limits_begin_wait(p->request, &p->waiting)) {
-        on_wait_refused(&p->waiting);
-        return;
-    }
     for (size_t i = 0; i < p->count; i++)
         if (!p->branches[i].watch) watch_wait(&p->branches[i]);
     for (size_t i = 0; i < p->count && !p->popping; i++)   /* an answer may come at once */
         if (p->branches[i].watch) watch_look(p->branches[i].watch);
+}
+
+static void wait_everywhere(struct poll *p)
+{
+    p->waiting.revoked = on_wait_refused;
+    if (!p->has_waited && !user_limits_begin_wait(p->request, &p->waiting)) {
+        on_wait_refused(&p->waiting);
+        return;
+    }
+    p->has_waited = true;
+    other_topics_note_wait(p);
+    join_watches(p);
+}
+
+/* Its client holds enough. Meanwhile the brokers' notifications are for other clients. */
+static void pause_poll(struct poll *p)
+{
+    leave_watches(p);
+    p->tried = 0;
+    p->answered_once = true;
+    batch_await_room(p);
 }
 
 /* Nothing is popped: what is to be done now. */
@@ -260,15 +286,36 @@ static void go_on(struct poll *p)
 {
     struct branch *ready = ready_branch(p);
     if (p->gone || p->late || p->request->proxy->ending) end_empty(p);
-    else if (p->plain) end_empty(p);
+    else if (p->plain && p->tried) end_empty(p);
+    else if ((ready || p->tried < p->count) && !batch_has_room(p)) pause_poll(p);
+    else if (p->plain) pop(p, &p->branches[p->tried++], poll_left_ms(p));
     else if (ready) pop(p, ready, 0);
     else if (p->tried < p->count) pop(p, &p->branches[p->tried++], 0);
     else if (!p->answered_once || poll_left_ms(p) <= 0) end_empty(p);
     else if (p->count && !p->branches[0].watch) wait_everywhere(p);
 }
 
-void poll_look(struct poll *p) { go_on(p); }
-void poll_end_full(struct poll *p) { end_empty(p); }
+static void on_resume(void *ctx)
+{
+    struct poll *p = ctx;
+    if (p->plain && !batch_has_room(p)) {
+        batch_await_room(p);
+        return;
+    }
+    if (p->plain) timer_stop(p->request->proxy->tasks, &p->end);   /* the broker ends its wait */
+    go_on(p);
+}
+
+void poll_look(struct poll *p)
+{
+    if (p->is_lookout) other_topics_note_message(p);
+    else go_on(p);
+}
+
+void poll_end_full(struct poll *p)
+{
+    if (!p->is_lookout) end_empty(p);
+}
 
 static void on_end(void *ctx)
 {
@@ -276,6 +323,8 @@ static void on_end(void *ctx)
     p->late = true;
     if (!p->popping) end_empty(p);
 }
+
+void poll_end_early(struct poll *p) { on_end(p); }
 
 static bool has_new_broker(const struct poll *p)
 {
@@ -369,11 +418,31 @@ void poll_begin(struct request *r, const struct poll_question *q)
     proxy_count(proxy, METRIC_POLLS, 1);
     proxy_count(proxy, METRIC_POLLS_WAITING, 1);
     timer_init(&p->end, on_timer, p);
-    if (p->plain) {
-        p->tried = p->count;
-        pop(p, &p->branches[0], p->q.wait_ms);
-    } else {
-        arm_end(p);
-        go_on(p);
+    timer_init(&p->resume, on_resume, p);
+    list_node_init(&p->in_client);
+    p->client = clients_find(&proxy->clients, r->client_id);
+    if (p->client) list_add(&p->client->polls, &p->in_client);
+    other_topics_note_begin(p);
+    if (!p->plain || !batch_has_room(p)) arm_end(p);
+    go_on(p);
+}
+
+struct poll *poll_begin_lookout(struct request *r, const struct poll_question *q)
+{
+    struct poll *p = request_take(r, sizeof *p);
+    *p = (struct poll){.request = r, .is_lookout = true, .q = *q, .ends_ms = tasks_mono_ms(r->proxy->tasks) + q->wait_ms};
+    add_branches(p, r->wanted.route);
+    join_watches(p);
+    return p;
+}
+
+void poll_end_lookout(struct poll *p) { leave_watches(p); }
+
+void poll_forget_client(struct client *client)
+{
+    other_topics_free(client);
+    LIST_EACH(&client->polls, node) {
+        LIST_OWNER(node, struct poll, in_client)->client = NULL;
+        list_remove(node);
     }
 }

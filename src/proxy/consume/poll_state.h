@@ -1,4 +1,4 @@
-/* poll_state.h - inside of poll.c and watch.c: polls, and what they wait for at brokers.
+/* poll_state.h - inside of poll.c, watch.c, batch_size.c and other_topics.c: polls, and what they wait for at brokers.
  * Threads  loop */
 #ifndef SKYLARK_PROXY_POLL_STATE_H
 #define SKYLARK_PROXY_POLL_STATE_H
@@ -22,6 +22,7 @@ struct watch {
     bool taken;                      /* it said yes, and a poll looks what there is */
     bool full;                       /* it takes no more questions */
     int useless;                     /* answers in a row that brought nothing */
+    int64_t share;                   /* of each waiting poll in the messages that were last found; 0: not known */
 };
 
 /* What a poll has with one broker. */
@@ -36,16 +37,22 @@ struct branch {
 
 struct poll {
     struct request *request;
+    struct client *client;           /* NULL: it has gone, or this is a lookout */
+    struct list_node in_client;
+    bool is_lookout;                 /* See other_topics.h. */
+    bool has_waited;                 /* Its first pops have found nothing. */
+    struct timer resume;             /* armed: it is paused, because its client holds enough */
     struct poll_question q;
     struct branch *branches;
     size_t count;
     size_t tried;                    /* brokers that were popped without waiting */
     struct branch *popping;          /* NULL: none is popped */
+    int32_t requested;               /* messages, by that pop */
     struct slice attempt_id;         /* of that pop */
     char attempt_text[ATTEMPT_ID_BYTES];
     struct broker_retry retry;       /* of that pop */
     struct delivery delivery;        /* of the last pop that found something */
-    bool more;                       /* that pop left messages behind */
+    int64_t rest;                    /* the messages that this pop left behind */
     int64_t ends_ms;                 /* mono */
     struct timer end;
     bool plain;                      /* waits at one broker */
@@ -69,8 +76,17 @@ void watch_look(struct watch *w);
 void watch_leave(struct branch *b);
 /* The broker said yes, and the poll that looked has found nothing: somebody else was faster. */
 void watch_in_vain(struct branch *b);
-/* The branch's poll is served there. more: messages are left, for the next one. */
-void watch_served(struct branch *b, bool more);
+/* The branch's poll is served there. The rest of the messages are for the next ones. */
+void watch_served(struct branch *b);
+/* Returns how many messages the branch's pop may take so that other waiting clients get some too. */
+int64_t watch_share(const struct branch *b);
+
+/* --- batch_size.c --- */
+bool batch_has_room(const struct poll *poll);
+/* Arms `resume`, for a poll without room. */
+void batch_await_room(struct poll *poll);
+/* Returns how many messages the poll's next pop asks for. */
+int32_t batch_size(const struct poll *poll, const struct branch *branch);
 
 /* --- poll.c --- */
 /* One of its brokers has said yes. */
@@ -79,5 +95,10 @@ void poll_look(struct poll *p);
 void poll_end_full(struct poll *p);
 bool poll_is_full(const struct poll *p);
 int64_t poll_left_ms(const struct poll *p);
+/* Ends a receive as if its time were over. It may be freed on return. */
+void poll_end_early(struct poll *p);
+/* A lookout lies in the request's arena, but does not take the request, whose route is there. */
+struct poll *poll_begin_lookout(struct request *r, const struct poll_question *q);
+void poll_end_lookout(struct poll *p);
 
 #endif

@@ -70,7 +70,7 @@ static void with_facts(struct request *r)
 /* Where it would be told that it lost a lite topic; and not more than can be renewed. False: it was refused. */
 static bool lite_may_receive(struct request *r)
 {
-    size_t most = (size_t)r->proxy->cfg->lite_renewals, count = handles_count(r->client, most + 1);
+    size_t most = (size_t)r->proxy->cfg->lite_renewals, count = (size_t)r->client->held;
     if (!r->client->stream) request_refuse(r, V2_CODE_BAD_REQUEST, "The client [%s] is disconnected.", r->client->id);
     else if (count > most)
         request_refuse(r, V2_CODE_FORBIDDEN, "The client [%s] has too many unacked messages. Unacked count: %zu", r->client->id, count);

@@ -86,14 +86,14 @@ static struct poll *longest(const struct watch *w)
 
 static void pause_watch(struct watch *w, int64_t ms) { timer_start(w->proxy->tasks, &w->pause, ms); }
 
-/* Somebody who waits and does not look elsewhere; else anybody. */
+/* A receive that does not look elsewhere; else any receive; else a lookout. */
 static struct branch *next_waiting(struct watch *w)
 {
     struct branch *any = NULL;
     LIST_EACH(&w->waiting, node) {
         struct branch *b = LIST_OWNER(node, struct branch, node);
-        if (!b->poll->popping) return b;
-        if (!any) any = b;
+        if (!b->poll->popping && !b->poll->is_lookout) return b;
+        if (!any || (any->poll->is_lookout && !b->poll->is_lookout)) any = b;
     }
     return any;
 }
@@ -141,6 +141,7 @@ static void on_notification(void *ctx, err_t e, const struct rpc_reply *reply)
         refused(w, false);
     } else if (h.has_msg) {
         w->full = false;
+        w->share = 0;
         give(w);
     } else if (h.polling_full) {
         refused(w, true);
@@ -197,10 +198,29 @@ void watch_in_vain(struct branch *b)
     else watch_look(w);
 }
 
-void watch_served(struct branch *b, bool more)
+/* A notification does not say how many messages there are, so the first pop takes one and finds out. */
+int64_t watch_share(const struct branch *b)
+{
+    if (!b->watch || !b->ready) return INT64_MAX;
+    if (b->watch->share) return b->watch->share;
+    LIST_EACH(&b->watch->waiting, node)
+        if (LIST_OWNER(node, struct branch, node)->poll->client != b->poll->client) return 1;
+    return INT64_MAX;
+}
+
+static int64_t divide(const struct watch *w, int64_t messages)
+{
+    int64_t polls = 0;
+    LIST_EACH(&w->waiting, node) polls++;
+    return messages / polls + 1;
+}
+
+void watch_served(struct branch *b)
 {
     struct watch *w = b->watch;
+    bool more = b->poll->rest > 0;
     if (!w) return;
+    if (more && !w->share) w->share = divide(w, b->poll->rest);
     if (b->ready) w->taken = false;
     w->useless = 0;
     list_remove(&b->node);

@@ -3,6 +3,7 @@
 #include "base/client_share.h"
 #include "base/memory_budget.h"
 #include "proxy/consume/lite_subscription.h"
+#include "proxy/consume/poll.h"
 
 #include "auth/auth.h"
 #include "base/log.h"
@@ -61,6 +62,7 @@ static void forget_settings(struct clients *all, struct client *c)
 
 static void client_free(struct clients *all, struct client *c)
 {
+    poll_forget_client(c);
     forget_settings(all, c);
     if (c->stream) c->stream->client = NULL;
     pool_claim_release(&c->memory);
@@ -109,6 +111,7 @@ struct client *clients_put(struct clients *all, struct slice id, const struct pr
         c = memory_table_add(must_zero(sizeof *c));
         c->id = must_dup(id);
         list_init(&c->handles);
+        list_init(&c->polls);
         map_put(&all->by_id, id, c);
         proxy_count(all->proxy, METRIC_PROXY_CLIENTS, 1);
         early_wake(all->proxy, id);

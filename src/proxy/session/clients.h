@@ -12,6 +12,8 @@
 #include "base/principal.h"
 #include "codec/subscription_set.h"
 #include "os/tasks.h"
+#include "proxy/consume/prefetch.h"
+#include "proxy/session/presence.h"
 
 struct grpc_call;
 struct proxy;
@@ -46,6 +48,13 @@ struct client {
     int64_t seen_ms;                  /* mono */
     struct pool_claim memory;         /* in its user's share of the tables */
     struct list handles;              /* of messages that are renewed for it (handles.h) */
+    int64_t held;                     /* how many those are */
+    int64_t held_since_ms;            /* wall; handles_add() has seen all later deliveries of this proxy. 0: none yet */
+    int64_t spread_until_ms;          /* mono; see handles_are_spread() */
+    struct prefetch prefetch;
+    struct presence presence;
+    struct list polls;                /* its open receives, except lite ones (poll_state.h) */
+    struct other_topics *other_topics; /* NULL until it needs them */
 };
 
 /* Those who produce for one topic: whom to ask about its transactions. */

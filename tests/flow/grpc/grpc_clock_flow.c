@@ -36,7 +36,7 @@ TEST(grpc_clock, receipts_and_routes_survive_steps)
         struct v2_message *m = send_and_receive(w, true);
         sim_step_clock(w->proxy_loop, sign * MONTH_MS);
         sim_step_clock(w->names_loop, sign * MONTH_MS);
-        sim_run_for(w->sim, 75000);
+        world_run_alive(w, "c", "g", 75000);
         EXPECT_EQ(receive(w, false).count, 0);
         EXPECT_EQ(world_ack(w, "c", "g", m), V2_CODE_OK);
         grpc_world_stop(w);
@@ -51,7 +51,7 @@ TEST(grpc_clock, receipts_expire_by_the_time_of_their_broker)
         sim_process_set_clock(w->brokers[0].process, gaps_ms[i]);
         struct v2_message *renewed = send_and_receive(w, true), *late = send_and_receive(w, false);
         EXPECT_EQ(world_ack(w, "c", "g", send_and_receive(w, false)), V2_CODE_OK);
-        sim_run_for(w->sim, 75000);
+        world_run_alive(w, "c", "g", 75000);
         EXPECT_EQ(world_ack(w, "c", "g", late), V2_CODE_INVALID_RECEIPT_HANDLE);
         EXPECT_EQ(receive(w, false).count, 1);
         EXPECT_EQ(world_ack(w, "c", "g", renewed), V2_CODE_OK);

@@ -577,7 +577,8 @@ TEST(grpc_renewal, that_is_under_way_ends_before_the_acknowledgement)
     q.auto_renew = true;
     struct world_received got = world_receive(w, "c", &q);
     EXPECT_EQ(got.code, V2_CODE_OK);
-    EXPECT(sim_run_until(w->sim, is_renewing, w, 60000));
+    world_run_alive(w, "c", "g", 40000);
+    EXPECT(sim_run_until(w->sim, is_renewing, w, 20000));
     sim_partition(w->sim, "10.0.0.6", "10.0.0.2", 1000);      /* the new handle is on its way */
     EXPECT_EQ(world_ack(w, "c", "g", got.messages[0]), V2_CODE_OK);
     for (int i = 0; i < 20; i++) {                            /* longer than either handle lives */
@@ -680,11 +681,9 @@ TEST(grpc_renewal, ends_minutes_after_a_failed_call_that_the_client_does_not_rep
     struct v2_receive_message_request q = world_receive_request(w, "g", "Plain");
     isolate_broker(w);
     EXPECT_EQ(settle(w, m, BY_ACK), V2_CODE_PROXY_TIMEOUT);
-    sim_run_for(w->sim, 140000);
-    world_reconnect(w);   /* the idle connection was closed */
+    world_run_alive(w, "c", "g", 140000);
     EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_MESSAGE_NOT_FOUND);
-    sim_run_for(w->sim, 480000);
-    world_reconnect(w);
+    world_run_alive(w, "c", "g", 480000);
     EXPECT_EQ(world_receive(w, "c", &q).count, 1);
     grpc_world_stop(w);
 }
@@ -704,7 +703,7 @@ TEST(grpc_renewal, the_current_handle_survives_failed_renewals_until_it_expires)
     struct grpc_world *w = grpc_world_start(&o);
     struct v2_message *m = receive_renewed(w);
     isolate_broker(w);
-    sim_run_for(w->sim, 30000);
+    world_run_alive(w, "c", "g", 30000);
     EXPECT(is_renewing_again(w));
     EXPECT_EQ(settle(w, m, BY_ACK), V2_CODE_OK);
     grpc_world_stop(w);

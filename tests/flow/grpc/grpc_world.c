@@ -423,6 +423,16 @@ bool world_pull(struct grpc_world *w, int broker, const char *topic, int32_t que
 
 /* --- receiving --- */
 
+void world_run_alive(struct grpc_world *w, const char *client_id, const char *group, int64_t span_ms)
+{
+    enum { HEARTBEAT_MS = 10000 };
+    struct v2_heartbeat_request beat = {.group = world_name(w, group)};
+    for (; span_ms > 0; span_ms -= HEARTBEAT_MS) {
+        world_begin(w, client_id, "Heartbeat", "3S", &v2_heartbeat_request_pb, &beat);
+        sim_run_for(w->sim, span_ms < HEARTBEAT_MS ? span_ms : HEARTBEAT_MS);
+    }
+}
+
 struct v2_receive_message_request world_receive_request(struct grpc_world *w, const char *group, const char *topic)
 {
     struct v2_receive_message_request q = {.group = world_name(w, group), .batch_size = 32};

@@ -113,6 +113,9 @@ struct v2_telemetry_command *world_command(struct grpc_world *w, struct grpc_cli
 struct grpc_client_call *world_producer(struct grpc_world *w, const char *client_id, const char *topic);
 struct grpc_client_call *world_consumer(struct grpc_world *w, const char *client_id, const char *group, const char *topic);
 
+/* Runs the world while the consumer sends a heartbeat every 10 s, as a live SDK does. */
+void world_run_alive(struct grpc_world *w, const char *client_id, const char *group, int64_t span_ms);
+
 /* --- messages --- */
 struct v2_resource *world_name(struct grpc_world *w, const char *name);
 /* A message of the topic with an id of its own; system_properties may be filled further. */

@@ -139,7 +139,7 @@ TEST(outcomes, renewals_are_no_failures)
     struct v2_receive_message_request request = world_receive_request(t->world, "G", "T");
     request.auto_renew = true;
     struct world_received renewed = world_receive(t->world, "*", &request);
-    wait_seconds(t, 70);
+    world_run_alive(t->world, "*", "G", 70000);
     kit_expect_causes(t, "unacknowledged_messages");
     acknowledge(t, own, V2_CODE_OK);
     acknowledge(t, renewed, V2_CODE_OK);
