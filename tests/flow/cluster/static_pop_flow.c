@@ -1,6 +1,7 @@
 /* Static topics with gRPC clients and pops, while and after their queues move. */
 #include "flow/cluster/static_kit.h"
 
+#include "broker/classes/classes.h"
 #include "codec/stored/properties.h"
 
 enum { TIDIED_MS = 320000 };
@@ -259,6 +260,16 @@ TEST(static_pop, a_class_does_not_wait_for_a_slower_one)
     send_each("fast", "2");
     expect_drained("F", "fast", "12");
     expect_drained("F", "slow", "ab");
+    team_stop(team);
+}
+
+TEST(static_pop, a_class_may_be_given_a_start_offset_only_in_a_queue_s_first_segment)
+{
+    start(1);
+    EXPECT(!classes_is_later_segment(world->brokers[BROKER_A].broker, SLICE("S"), 0));
+    static_move(team, "broker-b");
+    EXPECT(!classes_is_later_segment(world->brokers[BROKER_A].broker, SLICE("S"), 0));
+    EXPECT(classes_is_later_segment(world->brokers[BROKER_B].broker, SLICE("S"), 0));
     team_stop(team);
 }
 

@@ -1198,3 +1198,23 @@ TEST(classes, a_class_remembers_256_hosts)
         flow_stop(f);
     }
 }
+
+TEST(classes, a_new_class_starts_at_the_group_s_offset_in_a_queue_that_is_only_read)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct create_topic_header fewer = {.topic = SLICE("A"),
+                                        .default_topic = SLICE("TBW102"),
+                                        .read_queue_nums = 2,
+                                        .write_queue_nums = 1,
+                                        .perm = 6,
+                                        .topic_filter_type = SLICE("SINGLE_TAG")};
+    struct class_consumer x = consumer_join(f, "cx", "A:x||y");
+    classes_send(f, "A", 1, "y1");
+    EXPECT_GETS(&x, "y1");
+    classes_send(f, "A", 1, "y2");
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &fewer, NULL, NULL),
+              RESPONSE_SUCCESS);
+    struct class_consumer y = consumer_join(f, "cy", "A:y");
+    EXPECT_GETS(&y, "y2");
+    stop_two(&(struct two_classes){f, x, y});
+}

@@ -265,3 +265,20 @@ TEST(group_advice, repeats_a_message_only_on_its_broker)
     team_admin(t, "why message T b2 G", ADMIN_FINE, "is past the message");
     team_stop(t);
 }
+
+TEST(preview, leaves_out_the_timers_of_an_earlier_topic_of_that_name)
+{
+    struct team *t = team_start(1, 1, NULL);
+    t->confirms = true;
+    for (int i = 0; i < 3; i++) {
+        if (i == 2) {
+            team_admin(t, "topic delete T", ADMIN_FINE, "");
+            team_admin(t, "topic create T --queues 1", ADMIN_FINE, "");
+        }
+        team_admin(t, "message send T text --delay-ms 3600000", ADMIN_FINE, "");
+        sim_run_for(t->world->sim, 2000);
+    }
+    team_admin(t, "topic delete T --dry-run", ADMIN_FINE, "warning: 1 stored message of");
+    team_expect(t, "while waiting for a delay");
+    team_stop(t);
+}

@@ -713,3 +713,41 @@ TEST(pair, a_slave_keeps_its_tables_if_the_master_sends_empty_ones)
     EXPECT_TEXT(pair_bodies(slave, "T"), "kept");
     pair_free(w);
 }
+
+/* --- a copy of the progress when the master is lost --- */
+
+TEST(pair, a_copy_whose_records_have_arrived_is_applied_after_the_master_is_lost)
+{
+    struct pair_world *w = start_pair("", AS_SLAVE);
+    struct flow *master = &w->nodes[0], *slave = &w->nodes[1];
+    sim_process_delay_work(slave->process, 15000); /* The record is appended, but not synced. */
+    EXPECT_EQ(send_code(master, "one"), RESPONSE_SUCCESS);
+    pair_commit(master, "T", 1);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    pair_cut_power(master);
+    sim_process_delay_work(slave->process, 0);
+    EXPECT(flow_offset(slave, "G", "T", 0) < 1);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(flow_offset(slave, "G", "T", 0), 1);
+    pair_free(w);
+}
+
+static const struct frame *claim_longer_log(const struct rpc_request *request)
+{
+    static struct frame reply = {.code = RESPONSE_SUCCESS};
+    reply.body = SLICE("{\"master\":true,\"masterCommitLogMaxOffset\":1000000}");
+    return request->code == REQUEST_GET_BROKER_HA_STATUS ? &reply : NULL;
+}
+
+TEST(pair, a_copy_whose_records_the_master_has_lost_does_not_hold_up_later_ones)
+{
+    scripted_reply = claim_longer_log;
+    struct pair_world *w = start_pair("", AS_SLAVE);
+    scripted_reply = NULL;
+    EXPECT(!pair_is_ready(&w->nodes[1]));
+    pair_stop(&w->nodes[0]);
+    pair_start(w, 0, "");
+    sim_run_for(w->sim, 3 * PAIR_SETTLE_MS);
+    EXPECT(pair_is_ready(&w->nodes[1]));
+    pair_free(w);
+}

@@ -257,3 +257,21 @@ TEST(came, the_place_in_the_log_follows_what_others_send_while_something_waits_l
     free(body);
     flow_stop(f);
 }
+
+TEST(came, timers_that_a_fast_clock_delivered_do_not_come_again_after_two_kills)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    send_at(f, "", wall_ms(f) + 2000, "0");
+    send_at(f, "", wall_ms(f) + 40000, "1");
+    sim_run_for(f->sim, 1500);
+    sim_process_set_clock(f->process, 45000);
+    wait_for(f, "T", 2, 3000);
+    flow_crash(f); /* The next run has the right clock, and saves a checkpoint before "1" is due. */
+    sim_run_for(f->sim, 15000);
+    send_at(f, "", wall_ms(f) + 2000, "2"); /* Only a start that is behind searches the log. */
+    flow_crash(f);
+    sim_run_for(f->sim, 40000);
+    expect_each_once(f, 3);
+    flow_stop(f);
+}
