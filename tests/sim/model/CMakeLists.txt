@@ -40,7 +40,7 @@ sim_workload(../definitions/clients.c ../definitions/editor.c ../definitions/fau
   WRAPS definitions_new definitions_free definition_new record_set_find_lost)
 
 # Clients
-sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c)
+sim_workload(producers.c consumers.c stock_producer.c stock_broadcaster.c stock_grpc.c)
 sim_workload(devices.c ../mqtt/device.c ../mqtt/device_flows.c ../mqtt/oracle.c
   ../mqtt/oracle_records.c ../mqtt/wire.c USES mqtt_gateway)
 sim_workload(lite.c mirrors.c raw_client.c rules.c)

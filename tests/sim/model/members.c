@@ -77,6 +77,7 @@ static void check_broker(struct model *m, void *state, struct send *s, int reade
 const struct workload grpc_consumers_workload = {
     .name = "grpc-consumers",
     .percent = 30,
+    .needs = "stock-grpc",
     .start = add_grpc_groups,
     .on_receive = check_broker,
     .features = NAMES("grpc-receive"),
