@@ -1,5 +1,6 @@
 # Two commands:  make run    builds the server at -O1 and starts it with its data in ./data
 #                make test   builds and runs every kind of test; the last line is 'N passed, N failed, N skipped'
+#                make check  the broker's C tests, unoptimized: the quickest test of a change
 #                make cluster    etcd, two name servers and three replicas on loopback
 #                make test-full  every suite: more arrangements, all SDKs, valgrind, more seeds
 #                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball,
@@ -13,7 +14,7 @@
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
 # For an application's tests, run `make quick` and then `build/quick/src/app/skylark server --dev`.
-.PHONY: generate run quick cluster test test-full test-platforms lint night coverage release configure-release profiled install deb arm64 dist api
+.PHONY: generate run quick cluster check test test-full test-platforms lint night coverage release configure-release profiled install deb arm64 dist api
 DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
@@ -34,9 +35,13 @@ quick:
 	cmake -S . -B build/quick -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DCMAKE_C_FLAGS_MINSIZEREL="-O1 -g1" -DSKYLARK_TESTS=OFF
 	cmake --build build/quick --target skylark
 
+check:
+	tools/install build check
+	tests/run check
+
 test:
 	tools/install build test lint
-	tests/run
+	tests/run $(TEST_OPTIONS)
 
 test-full:
 	tools/install build test lint

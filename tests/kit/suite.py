@@ -12,9 +12,10 @@
 Usage of a suite: SUITE BINARY [--quick] [--without=NAME] [PART_OF_A_NAME...]. Each case gets the
 path of the server and an empty temporary directory, which is kept if the case fails. Processes that
 a case started through kit.skylark are ended after it. It fails if a server ended unexpectedly (see
-kit.exits).
+kit.exits). The working directory is not the checkout.
 """
 
+import contextlib
 import functools
 import os
 import pathlib
@@ -86,7 +87,17 @@ def run_case(function, binary):
     return True
 
 
+@contextlib.contextmanager
+def outside_the_checkout():
+    """Changes to an empty directory, because a program without --data reads and writes ./data."""
+    with tempfile.TemporaryDirectory(prefix="skylark-cwd-") as empty, contextlib.chdir(empty):
+        os.chmod(empty, 0o755)  # Some cases run programs as another user.
+        yield
+
+
 def main():
+    sys.argv[:2] = map(os.path.abspath, sys.argv[:2])
     binary = pathlib.Path(sys.argv[1]).resolve()
-    results = [run_case(c, binary) for c in cases if is_selected(c.__name__)]
+    with outside_the_checkout():
+        results = [run_case(c, binary) for c in cases if is_selected(c.__name__)]
     sys.exit(0 if results and all(results) else 1)

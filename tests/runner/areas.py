@@ -13,7 +13,8 @@ AREAS = {
     "base": "src tests",
     "bridges": "src/broker/mirrors src/broker/rules src/event src/http_target",
     "client": "src/client tests/client",
-    "cluster": "src/cluster_client src/definitions src/namesrv src/server tests/flow/definitions",
+    "cluster": "src/cluster_client src/definitions src/namesrv src/server tests/flow/definitions "
+    "tests/flow/drain tests/flow/layout",
     "consuming": "src/allocate src/filter src/broker/filters src/broker/hold src/broker/locks "
     "src/broker/members src/broker/pop",
     "grpc": "src/grpc src/proxy",

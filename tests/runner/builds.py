@@ -9,11 +9,13 @@ from runner.job import CORES, ROOT, Job, Kind
 DEBUG = "-DCMAKE_BUILD_TYPE=Debug", "-DSKYLARK_MIMALLOC=OFF"
 # The C++ examples run in the plain build.
 CLANG = "-DCMAKE_C_COMPILER=clang", "-DCMAKE_CXX_COMPILER=NOTFOUND"
+UNOPTIMIZED = "-DCMAKE_C_FLAGS=-O0 -gline-tables-only", "-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold"
 # Each build's CPU seconds with an empty cache, and its options. Most jobs wait for the first.
 BUILDS = {
     # The flag leaves out the debug information that is slowest to generate.
     "plain": (1000, "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_C_FLAGS=-fno-var-tracking"),
     "sanitized": (900, *DEBUG, *CLANG, "-DSKYLARK_SANITIZE=ON", "-DSKYLARK_FUZZ=ON"),
+    "check": (150, "-DCMAKE_BUILD_TYPE=None", *CLANG, *UNOPTIMIZED, "-DSKYLARK_MIMALLOC=OFF"),
     "threads": (200, *DEBUG, "-DSKYLARK_THREAD_SANITIZE=ON"),
 }
 # Compilers spend 5 % less CPU time if their heap grows in large steps and huge pages.
@@ -32,14 +34,14 @@ def use_ccache():
 
 
 class Builds:
-    """`given` is a configured directory that replaces the plain and the sanitized build."""
+    """`given` is a configured directory that replaces all builds but `threads`."""
 
     def __init__(self, given, is_frozen):
         self.directories = {name: ROOT / "build" / name for name in BUILDS}
         self.configured = set(BUILDS) if is_frozen else set()
         if given:
-            self.directories |= {"plain": given, "sanitized": given}
-            self.configured |= {"plain", "sanitized"}
+            self.directories |= {"plain": given, "sanitized": given, "check": given}
+            self.configured |= {"plain", "sanitized", "check"}
 
     def configure(self, name):
         """Returns a list with the job that configures this build, the first time only."""

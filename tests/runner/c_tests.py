@@ -1,4 +1,4 @@
-"""Makes jobs of the tests that CMake has registered in the sanitized build."""
+"""Makes jobs of the tests that CMake has registered in a build."""
 
 import collections
 import dataclasses
@@ -53,13 +53,13 @@ def left_out(plan):
     return plan.pick(results.read_list("slow-cases.txt"), [])
 
 
-def job_of(plan, test):
+def job_of(plan, test, build="sanitized"):
     if unknown := test.properties.keys() - KNOWN_PROPERTIES:
         raise SystemExit(f"tests/run: {test.name} has unsupported properties: {sorted(unknown)}")
     pairs = filter(None, test.properties.get("ENVIRONMENT", "").split(";"))
     env = plan.pick({"FEW_SEEDS": 1}, {}) | {"TEST_LEAVE_OUT": " ".join(left_out(plan))}
     program = pathlib.Path(test.command[0])
-    is_built = program.resolve().is_relative_to(plan.sanitized.resolve())
+    is_built = program.resolve().is_relative_to(plan.builds.directories[build].resolve())
     is_simulated = SIMULATED.search(test.name)
     return Job(
         f"unit/{test.name}",
@@ -67,7 +67,7 @@ def job_of(plan, test):
         Kind.BATCH if is_simulated else Kind.SUITE,
         cores=1 if is_simulated else 0.7,
         seconds=SECONDS.get(test.name.removesuffix("_evicted"), 5) * plan.pick(1, 4),
-        targets=[f"sanitized:{program.name if is_built else 'all'}"],
+        targets=[f"{build}:{program.name if is_built else 'all'}"],
         env=env | dict(pair.split("=", 1) for pair in pairs),
         directory=test.directory,
         output="status",
@@ -81,6 +81,16 @@ def unit(plan):
 
 def flow(plan):
     return [job for job in unit(plan) if job.kind is Kind.BATCH]
+
+
+def check(plan):
+    """The broker's unit and flow tests, always without the slow cases and the repeated runs."""
+    env = {"FEW_SEEDS": 1, "TEST_LEAVE_OUT": " ".join(results.read_list("slow-cases.txt"))}
+    for directory in "src/broker", "tests/flow":
+        for test in registered(plan.builds.directories["check"] / directory):
+            if pathlib.Path(test.command[0]).name == test.name:
+                job = job_of(plan, test, "check")
+                yield dataclasses.replace(job, name=f"check/{test.name}", env=job.env | env)
 
 
 def of_area(plan, area):

@@ -15,6 +15,7 @@ import sys
 
 from runner import builds, c_tests, fetches, parts, results, schedule, system_tests
 from runner.areas import AREAS
+from runner.bystander import Bystander
 from runner.job import CORES, ROOT, Kind
 from runner.plan import Plan
 from runner.record import Record
@@ -27,6 +28,7 @@ SWITCHES = {
     "--resume": "leave out the jobs that have passed on the same commit with the same changes",
     "--list": "print the jobs instead of running them",
     "--no-build": "use the programs as they are",
+    "--bystander": "run a server on the default ports and ./data meanwhile, as `make run` does",
 }
 
 
@@ -86,20 +88,23 @@ class Run:
     def start(self, jobs):
         return contextlib.closing(schedule.run(jobs, CORES, self.logs, self.options.patience_s))
 
-    def register_c_tests(self):
-        with self.start(self.plan.builds.configure("sanitized")) as exits:
+    def register_c_tests(self, build):
+        with self.start(self.plan.builds.configure(build)) as exits:
             for ended in exits:
                 if ended.status:
                     self.judge(ended)
                     sys.exit(self.report.finish())
-        if not (self.plan.sanitized / "CTestTestfile.cmake").exists():
-            sys.exit(f"tests/run: {self.plan.sanitized} is not configured; leave out --no-build")
+        directory = self.plan.builds.directories[build]
+        if not (directory / "CTestTestfile.cmake").exists():
+            sys.exit(f"tests/run: {directory} is not configured; leave out --no-build")
 
     def choose_tests(self):
         plan, names = self.plan, self.options.names
         tables = [] if names else plan.pick(parts.USUAL, parts.USUAL, parts.NIGHT)
         if parts.unit in tables or {"unit", "flow", *AREAS} & set(map(subject_of, names)):
-            self.register_c_tests()
+            self.register_c_tests("sanitized")
+        if "check" in map(subject_of, names):
+            self.register_c_tests("check")
         jobs = [job for table in tables for job in table(plan)]
         jobs += [job for name in names for job in jobs_named(plan, name)]
         return {job.name: job for job in jobs}.values()
@@ -141,10 +146,25 @@ class Run:
         for name, value in self.plan.seeds.items():
             print(f"To repeat these seeds, set {name}={value}")
         tests = list(filter(self.is_due, self.choose_tests()))
-        with self.start([*filter(self.is_due, self.preparations_for(tests)), *tests]) as exits:
-            for ended in exits:
+        jobs = [*filter(self.is_due, self.preparations_for(tests)), *tests]
+        with self.start(jobs) as exits:
+            for ended in self.with_bystander(jobs, exits) if self.options.bystander else exits:
                 self.judge(ended)
         return self.report.finish()
+
+    def with_bystander(self, jobs, exits):
+        """The server starts as soon as it is built, and so before any job that needs the build."""
+        bystander = Bystander(self.plan.server, self.logs)
+        try:
+            if not any(job.name == "build/plain" for job in jobs):
+                bystander.start()
+            for ended in exits:
+                if ended.job.name == "build/plain" and ended.status == 0:
+                    bystander.start()
+                yield ended
+            yield bystander.judge()
+        finally:
+            bystander.stop()
 
 
 def main():

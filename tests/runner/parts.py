@@ -2,7 +2,7 @@
 
 import re
 
-from runner.c_tests import flow, unit
+from runner.c_tests import check, flow, unit
 from runner.builds import COMPILER_ENV
 from runner.client_parts import interop, java, sdks, security
 from runner.fetches import CLIENTS, GO, JARS, PROMTOOL, RELEASES
@@ -187,10 +187,16 @@ def soak(plan):
     yield batch("soak/grpc", *command, env={"GRPC_SEEDS": 20000}, **options)
 
 
+def negations(plan):
+    count = plan.amount("NEGATIONS", 20, 20)
+    options = {"cores": CORES, "seconds": 150 * (count + 2), "env": plan.seeds}
+    yield batch("negations/run", "tests/negations/run", count, **options)
+
+
 # The parts of a run that names none.
 USUAL = [lint, modules, runner, unit, cli, readme, security, system, console, mqtt, limits]
 USUAL += [sim, crash, library, fuzz, interop, sdks, java, ledger]
-NIGHT = [*USUAL, queues, soak]
+NIGHT = [*USUAL, queues, soak, negations]
 
-PARTS = {part.__name__: part for part in [*NIGHT, flow]}
+PARTS = {part.__name__: part for part in [*NIGHT, flow, check]}
 ALIASES = {"swap": "system", "rooms": "modules"}
