@@ -1,6 +1,8 @@
 #include "proxy/consume/expression.h"
 
 #include "codec/stored/properties.h"
+#include "filter/filter.h"
+#include "proxy/checks.h"
 
 /* "a || b": the next one, without what is around it; false at the end. */
 static bool next_tag(struct slice *rest, struct slice *out)
@@ -46,6 +48,22 @@ bool expression_read(struct request *r, const struct v2_filter_expression *f, st
         return false;
     }
     return sql || slice_eq(out->text, SLICE("*")) || read_tags(r, text, out);
+}
+
+err_t expression_check_any(const struct v2_subscription *settings)
+{
+    err_t e = NULL;
+    for (size_t i = 0; i < settings->subscriptions.count; i++) {
+        const struct v2_subscription_entry *entry = &settings->subscriptions.items[i];
+        struct filter *filter = NULL;
+        err_free(e);
+        if (!entry->expression || entry->expression->type != V2_FILTER_TYPE_SQL) return NULL;
+        e = filter_compile(entry->expression->expression, &filter);
+        filter_free(filter);
+        if (!e) return NULL;
+        e = err_in(e, "subscribe to topic %.*s", SLICE_ARG(resource_name(entry->topic)));
+    }
+    return e;
 }
 
 bool expression_matches(const struct expression *e, const struct message *m)

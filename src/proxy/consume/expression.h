@@ -16,6 +16,8 @@ struct expression {
 
 /* f NULL: all messages. False: the request was refused. */
 bool expression_read(struct request *r, const struct v2_filter_expression *f, struct expression *out) MUST_CHECK;
+/* Fails if a consumer has subscriptions, and each has an invalid SQL92 expression. */
+err_t expression_check_any(const struct v2_subscription *settings) MUST_CHECK;
 /* Whether a message that a broker found has one of the tags. */
 bool expression_matches(const struct expression *e, const struct message *m);
 

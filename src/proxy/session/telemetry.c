@@ -3,6 +3,7 @@
 #include "base/memory_budget.h"
 #include "proxy/access/review.h"
 #include "proxy/checks.h"
+#include "proxy/consume/expression.h"
 #include "proxy/consume/group_start.h"
 #include "proxy/consume/lite_subscription.h"
 #include "proxy/session/settings.h"
@@ -147,6 +148,8 @@ static bool check_producer(struct stream_of_client *s, const struct v2_publishin
 static bool check_consumer(struct stream_of_client *s, const struct v2_settings *settings)
 {
     err_t e = group_check(resource_name(settings->subscription->group));
+    /* A simple consumer gets the error from its first receive, but a push consumer would hide it. */
+    if (!e && settings->client_type == V2_CLIENT_TYPE_PUSH_CONSUMER) e = expression_check_any(settings->subscription);
     if (e) {
         end(s, GRPC_INVALID_ARGUMENT, "process client telemetryCommand failed. %s", err_text(e));
         err_free(e);

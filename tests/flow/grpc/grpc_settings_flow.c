@@ -133,6 +133,26 @@ TEST(grpc_settings, that_cannot_be_end_the_stream)
     grpc_world_stop(w);
 }
 
+TEST(grpc_settings, of_a_push_consumer_are_refused_if_all_its_filters_are_invalid)
+{
+    struct grpc_world *w = grpc_world_simple();
+    struct v2_filter_expression invalid = {V2_FILTER_TYPE_SQL, SLICE("a > 'abc'")};
+    struct v2_filter_expression second = invalid;
+    struct v2_subscription_entry entries[] = {{world_name(w, "T"), &invalid}, {world_name(w, "U"), &second}};
+    struct v2_settings s = consumer_settings(w, "g", V2_CLIENT_TYPE_PUSH_CONSUMER);
+    s.subscription->subscriptions.items = entries;
+    s.subscription->subscriptions.count = 2;
+    expect_end(w, &s, GRPC_INVALID_ARGUMENT);
+    s.client_type = V2_CLIENT_TYPE_SIMPLE_CONSUMER;
+    settings_of(w, world_settings(w, "simple", &s));
+    s.client_type = V2_CLIENT_TYPE_PUSH_CONSUMER;
+    second.expression = SLICE("a > 1");
+    settings_of(w, world_settings(w, "sql", &s));
+    second = (struct v2_filter_expression){V2_FILTER_TYPE_TAG, invalid.expression};
+    settings_of(w, world_settings(w, "tag", &s));
+    grpc_world_stop(w);
+}
+
 TEST(grpc_settings, without_client_id_end_the_stream_with_a_status)
 {
     struct grpc_world *w = grpc_world_simple();
