@@ -67,8 +67,8 @@ static err_t check_quota(const struct decl *decl)
     struct quota_entry entry = decl_quota(decl);
     struct quota_subject subject;
     err_t e = quota_key_parse(entry.key, &subject);
-    if (!e && subject.type == QUOTA_TOPIC && subject.name.n)
-        e = check_name(DECL_TOPIC, subject.name);
+    if (!e && subject.type != QUOTA_USER && subject.name.n)
+        e = check_name(subject.type == QUOTA_TOPIC ? DECL_TOPIC : DECL_GROUP, subject.name);
     if (e) return e;
     for (enum quota_limit limit = 0; limit < QUOTA_LIMITS; limit++) {
         if (decl->values[limit].p) return quota_entry_check(&entry);

@@ -3,12 +3,14 @@
 #include "admin/command.h"
 #include "admin/rollout.h"
 #include "base/map.h"
+#include "base/text.h"
 #include "codec/body/body_quota.h"
 
 /* The options that name a subject, by its type and by whether it is the default. */
 static const char *const subject_kinds[QUOTA_SUBJECT_TYPES][2] = {
     [QUOTA_USER] = {"user", "default-user"},
     [QUOTA_TOPIC] = {"topic", "default-topic"},
+    [QUOTA_GROUP] = {"group", "default-group"},
 };
 
 /* The key has p NULL if no subject is given. */
@@ -26,8 +28,8 @@ static err_t read_subject(struct job *job, bool is_required, struct slice *out_k
         key = quota_key_format((struct quota_subject){type, name}, job_take(job, QUOTA_KEY_BYTES));
     }
     if (given > 1 || (is_required && !given)) {
-        return err_new(ERR_USAGE,
-                       "give exactly one of --user, --topic, --default-user and --default-topic");
+        return err_new(ERR_USAGE, "give exactly one of --user, --topic, --group, --default-user, "
+                                  "--default-topic and --default-group");
     }
     *out_key = key;
     return NULL;
@@ -57,6 +59,8 @@ static void report_change(struct job *job)
         struct reply *r = job->replies.list.items[i];
         if (r->code == ERR_NOT_SUPPORTED)
             r->text = SLICE("this broker has no quotas; they need Skylark 0.3.0 or later");
+        if (r->code && text_contains(r->text, "default-user or default-topic;"))
+            r->text = SLICE("this broker is too old for quotas of consumer groups; upgrade it");
         if (!r->code && r->body.n && !reply.warning.n) job_read(job, r, &quota_reply_bean, &reply);
     }
     if (reply.warning.n) outcome_text(&job->outcome, SLICE("warning"), reply.warning);
@@ -206,12 +210,15 @@ static void list_quotas(struct job *job)
 #define SUBJECT_PARAMS \
     {"user", NULL, PARAM_VALUE, "NAME", "The quota of this user."}, \
     {"topic", NULL, PARAM_VALUE, "NAME", "The quota of this topic."}, \
+    {"group", NULL, PARAM_VALUE, "NAME", "The quota of this consumer group."}, \
     {"default-user", NULL, PARAM_SWITCH, NULL, "The default for each user."}, \
     {"default-topic", NULL, PARAM_SWITCH, NULL, "The default for each topic."}, \
+    {"default-group", NULL, PARAM_SWITCH, NULL, "The default for each consumer group."}, \
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only the broker groups of this cluster."}
 #define API_SUBJECT \
-    {"user", .max = QUOTA_NAME_MAX_BYTES}, {"topic", API_NAME_RULE}, \
-    {"defaultUser", API_BOOLEAN}, {"defaultTopic", API_BOOLEAN}, API_CLUSTER
+    {"user", .max = QUOTA_NAME_MAX_BYTES}, {"topic", API_NAME_RULE}, {"group", API_NAME_RULE}, \
+    {"defaultUser", API_BOOLEAN}, {"defaultTopic", API_BOOLEAN}, {"defaultGroup", API_BOOLEAN}, \
+    API_CLUSTER
 #define API_COUNT(name) {name, .pattern = "^([1-9][0-9]{0,11}|unlimited|default)$"}
 #define API_SIZE(name) {name, .pattern = "^([1-9][0-9]{0,12}[KMG]?|unlimited|default)$"}
 /* clang-format on */
@@ -237,11 +244,12 @@ const struct command quota_commands[] = {
         .name = "quota set",
         .params = set_params,
         .start = set_quota,
-        .summary = "Set limits for a user, a topic or a default.",
+        .summary = "Set limits for a user, a topic, a consumer group or a default.",
         .help = "Set limits, which hold on each broker group. Those that you leave out stay.\n"
                 "A value is a number, 'unlimited', or 'default' to remove the limit.\n"
                 "Bytes may end in K, M or G, which are powers of 1024.\n"
-                "A topic has only the four rates. The other limits bind authenticated users.\n\n"
+                "A topic has only the four rates, and a consumer group the two rates out.\n"
+                "The other limits bind authenticated users.\n\n"
                 "Example:\n"
                 "  skylark admin quota set --default-user --bytes-in 10M --topics 100\n",
         .result = SHAPE_CHANGED " warning?",
@@ -251,7 +259,7 @@ const struct command quota_commands[] = {
                         API_COUNT("messagesOut"), API_SIZE("bytesOut"), API_COUNT("connections"),
                         API_COUNT("waiting"), API_COUNT("topics"), API_COUNT("groups"),
                         API_SIZE("retainedBytes")),
-             .one_of = "user|topic|defaultUser|defaultTopic"}),
+             .one_of = "user|topic|group|defaultUser|defaultTopic|defaultGroup"}),
     },
     {
         .name = "quota list",
@@ -271,7 +279,7 @@ const struct command quota_commands[] = {
         .name = "quota delete",
         .params = subject_params,
         .start = delete_quota,
-        .summary = "Remove all limits of a user, a topic or a default.",
+        .summary = "Remove all limits of a user, a topic, a consumer group or a default.",
         .result = SHAPE_CHANGED,
         .routes = API_ROUTES({"DELETE", "/quotas", "deleteQuota", API_PARAMS(API_SUBJECT)}),
     },

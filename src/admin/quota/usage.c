@@ -71,11 +71,17 @@ static void ask_usage(struct job *job)
 
 static void show_usage(struct job *job)
 {
-    struct slice user = job_param(job, "user"), topic = job_param(job, "topic");
-    struct quota_subject subject = {user.p ? QUOTA_USER : QUOTA_TOPIC, user.p ? user : topic};
-    if ((user.p && topic.p) || (subject.name.p && !subject.name.n)) {
-        job_fail(job, err_new(ERR_USAGE, "give one name, with either --user or --topic"));
-        return;
+    static const char *const options[QUOTA_SUBJECT_TYPES] = {
+        [QUOTA_USER] = "user", [QUOTA_TOPIC] = "topic", [QUOTA_GROUP] = "group"};
+    struct quota_subject subject = {0};
+    for (enum quota_subject_type type = 0; type < QUOTA_SUBJECT_TYPES; type++) {
+        struct slice name = job_param(job, options[type]);
+        if (!name.p) continue;
+        if (subject.name.p || !name.n) {
+            job_fail(job, err_new(ERR_USAGE, "give one name, with --user, --topic or --group"));
+            return;
+        }
+        subject = (struct quota_subject){type, name};
     }
     struct request *request = job->state = job_take(job, sizeof *request);
     *request = (struct request){REQUEST_GET_QUOTA_USAGE};
@@ -86,6 +92,7 @@ static void show_usage(struct job *job)
 static const struct param usage_params[] = {
     {"user", NULL, PARAM_VALUE, "NAME", "Only this user, with all columns."},
     {"topic", NULL, PARAM_VALUE, "NAME", "Only this topic, with all columns."},
+    {"group", NULL, PARAM_VALUE, "NAME", "Only this consumer group, with all columns."},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only the broker groups of this cluster."},
     {.name = NULL},
 };
@@ -95,23 +102,25 @@ const struct command quota_usage_commands[] = {
         .name = "quota usage",
         .params = usage_params,
         .start = show_usage,
-        .summary = "Show what users and topics use, and who is throttled.",
-        .help = "Show usage and limits on each broker group. Rates are per second, over the\n"
-                "last 10 to 20 s. 'throttled' means slowed or refused in the last 10 s.\n"
-                "Topics, and clients without a user, are counted only while a rate is limited.\n"
-                "Without Get on the cluster, you see only yourself and your topics.\n\n"
-                "Example:\n"
-                "  skylark admin quota usage --user shop\n",
+        .summary = "Show what users, topics and groups use, and who is throttled.",
+        .help =
+            "Show usage and limits on each broker group. Rates are per second, over the\n"
+            "last 10 to 20 s. 'throttled' means slowed or refused in the last 10 s.\n"
+            "Topics, groups and anonymous clients are counted only while a rate is limited.\n"
+            "Without Get on the cluster, you see only yourself, your topics and your groups.\n\n"
+            "Example:\n"
+            "  skylark admin quota usage --user shop\n",
         .result = "usage:[kind! name! broker! throttled:bool! limitedBy messagesIn:int! "
                   "bytesIn:int! messagesOut:int! bytesOut:int! connections:int! waiting:int! "
                   "topics:int! groups:int! retainedBytes:int! throttledMs:int! refused:int! "
                   "dropped:int! messagesInLimit:int bytesInLimit:int messagesOutLimit:int "
                   "bytesOutLimit:int connectionsLimit:int waitingLimit:int topicsLimit:int "
                   "groupsLimit:int retainedBytesLimit:int]! truncated:bool?",
-        .routes = API_ROUTES({"GET", "/quota-usage", "listQuotaUsage",
-                              API_PARAMS({"user", .max = QUOTA_NAME_MAX_BYTES},
-                                         {"topic", API_NAME_RULE}, API_CLUSTER),
-                              .list = "usage"}),
+        .routes =
+            API_ROUTES({"GET", "/quota-usage", "listQuotaUsage",
+                        API_PARAMS({"user", .max = QUOTA_NAME_MAX_BYTES}, {"topic", API_NAME_RULE},
+                                   {"group", API_NAME_RULE}, API_CLUSTER),
+                        .list = "usage"}),
     },
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* limits.h: the limits that hold for a user or a topic, on a leader and on a slave.
+/* limits.h: the limits that hold for a user, a topic or a group, on a leader and on a slave.
  *
  * It knows only the quotas. Callers exempt super users from defaults, and add the sendQuota* keys.
  * Thread: broker loop.
@@ -30,7 +30,7 @@ static inline uint64_t quota_generation(const struct broker *b)
     return feature_quota_table(b)->generation;
 }
 
-/* Returns whether any user, topic or default has this limit. */
+/* Returns whether any quota has this limit. */
 static inline bool quota_is_used(const struct broker *b, enum quota_limit limit)
 {
     return feature_quota_table(b)->limited[limit] > 0;

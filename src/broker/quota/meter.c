@@ -2,6 +2,13 @@
 
 #include "codec/lmq.h"
 
+static const enum quota_subject_type subject_types[USAGE_KINDS] = {
+    [USAGE_USER] = QUOTA_USER,
+    [USAGE_CLIENT] = QUOTA_USER,
+    [USAGE_TOPIC] = QUOTA_TOPIC,
+    [USAGE_GROUP] = QUOTA_GROUP,
+};
+
 RARE_PATH static void load_limits(struct broker *b, struct quota_usage *usage)
 {
     struct usage_rates *rates = usage->rates;
@@ -12,7 +19,7 @@ RARE_PATH static void load_limits(struct broker *b, struct quota_usage *usage)
         list_init(&rates->readers);
     }
     rates->generation = quota_generation(b);
-    rates->limits = quota_limits_of(b, usage->kind == USAGE_TOPIC ? QUOTA_TOPIC : QUOTA_USER,
+    rates->limits = quota_limits_of(b, subject_types[usage->kind],
                                     usage->kind == USAGE_CLIENT ? SLICE("") : usage->name, true);
 }
 
@@ -31,7 +38,8 @@ static struct rate configured_rate(const struct broker *b, enum usage_kind kind,
                                    enum quota_limit limit)
 {
     const struct config_broker *cfg = &b->cfg->broker;
-    if (kind == USAGE_USER || limit > QUOTA_BYTES_IN) return (struct rate){0};
+    if (kind == USAGE_USER || kind == USAGE_GROUP || limit > QUOTA_BYTES_IN)
+        return (struct rate){0};
     if (limit == QUOTA_BYTES_IN) {
         if (kind == USAGE_TOPIC)
             return (struct rate){cfg->topic_bytes_quota, "sendQuotaBytesPerTopic"};
@@ -121,6 +129,16 @@ HOT_PATH void meter_init(struct meter *meter, struct broker *b, enum quota_direc
     if (!name_is_lmq(topic))
         add_record(meter, b, usage_of(b, USAGE_TOPIC, topic), is_server || tenant->is_super,
                    now_ms);
+}
+
+void meter_add_group(struct meter *meter, struct broker *b, const struct tenant *tenant,
+                     struct slice group)
+{
+    if (tenant->kind == TENANT_SERVER || !meter_has_limits(b, QUOTA_OUT)) return;
+    /* Any name of a light group exists, so their records would have no bound. */
+    if (!group.n || name_is_lmq(group)) return;
+    add_record(meter, b, usage_of(b, USAGE_GROUP, group), tenant->is_super,
+               tasks_mono_ms(b->tasks));
 }
 
 void meter_init_record(struct meter *meter, struct broker *b, enum quota_direction direction,

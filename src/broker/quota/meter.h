@@ -72,6 +72,10 @@ static inline bool gauge_counts_bytes(const struct gauge *gauge)
 
 void meter_init(struct meter *meter, struct broker *b, enum quota_direction direction,
                 const struct tenant *tenant, struct slice topic);
+/* Adds the limits of the consumer group for which a meter of QUOTA_OUT reads. The name is the
+ * group's own, which all its subscription classes share. */
+void meter_add_group(struct meter *meter, struct broker *b, const struct tenant *tenant,
+                     struct slice group);
 /* Takes only the limits of one record. */
 void meter_init_record(struct meter *meter, struct broker *b, enum quota_direction direction,
                        struct quota_usage *usage);

@@ -4,6 +4,7 @@
 #include "broker/definitions/definitions.h"
 #include "broker/handlers.h"
 #include "broker/quota/table.h"
+#include "codec/lmq.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 
@@ -66,6 +67,11 @@ static const char *find_warning(const struct broker *b, struct quota_subject sub
                       definitions_get(b, &topic_definitions, subject.name).n;
         return exists ? NULL : "a broker has no such topic; the quota applies once it does";
     }
+    if (subject.type == QUOTA_GROUP) {
+        bool exists = !subject.name.n || groups_find(b->groups, subject.name) ||
+                      definitions_get(b, &group_definitions, subject.name).n;
+        return exists ? NULL : "a broker has no such group; the quota applies once it does";
+    }
     bool needs_users =
         subject.name.n || values->of[QUOTA_TOPICS] > 0 || values->of[QUOTA_GROUPS] > 0;
     if (needs_users && !b->cfg->security.authentication) {
@@ -78,7 +84,12 @@ static const char *find_warning(const struct broker *b, struct quota_subject sub
 
 static err_t check_subject(const struct broker *b, struct quota_subject subject)
 {
-    if (subject.type != QUOTA_TOPIC || !subject.name.n) return NULL;
+    if (subject.type == QUOTA_USER || !subject.name.n) return NULL;
+    if (subject.type == QUOTA_GROUP) {
+        if (!name_is_lmq(subject.name)) return group_name_check(subject.name);
+        return err_new(ERR_INVALID,
+                       "a light group cannot have a quota; set one for the user instead");
+    }
     if (topic_name_is_local(subject.name) || topics_is_system(b->topics, subject.name)) {
         return err_new(ERR_INVALID, "system, retry, dead-letter and light topics cannot have a "
                                     "quota; set one for the user instead");
@@ -129,7 +140,8 @@ static bool applies_to_reader(void *ctx, struct quota_subject subject)
     if (!subject.name.n) return true;
     if (subject.type == QUOTA_USER)
         return slice_eq(subject.name, guard_user_name(b->guard, &reader->call->principal));
-    struct need need = {RESOURCE_TOPIC, subject.name, ACTION_PUB | ACTION_SUB | ACTION_GET};
+    struct need need = {subject.type == QUOTA_GROUP ? RESOURCE_GROUP : RESOURCE_TOPIC, subject.name,
+                        ACTION_PUB | ACTION_SUB | ACTION_GET};
     return access_allows(b, reader->call, &need);
 }
 

@@ -12,7 +12,10 @@ const struct quota_values *quota_table_find(const struct quota_table *table,
 
 size_t quota_table_count(const struct quota_table *table)
 {
-    return table->quotas[QUOTA_USER].count + table->quotas[QUOTA_TOPIC].count;
+    size_t count = 0;
+    for (enum quota_subject_type type = 0; type < QUOTA_SUBJECT_TYPES; type++)
+        count += table->quotas[type].count;
+    return count;
 }
 
 static void override_limits(struct quota_limits *limits, const struct quota_values *values,

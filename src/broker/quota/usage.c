@@ -12,7 +12,7 @@ enum { CLIENT_IDLE_MS = 60000, IDLE_MS = 3600000 };
 
 const char *usage_kind_name(enum usage_kind kind)
 {
-    static const char *const names[] = {"user", "client", "topic"};
+    static const char *const names[] = {"user", "client", "topic", "group"};
     return names[kind];
 }
 

@@ -1,4 +1,4 @@
-/* usage.h: what each user, client and topic uses on this broker.
+/* usage.h: what each user, client, topic and consumer group uses on this broker.
  *
  * A record is made on first use. It stays at its address while one of its `held` counts is not 0,
  * and otherwise at least until the handler returns to the loop. Thread: broker loop.
@@ -13,7 +13,7 @@
 /* Further clients share one record. */
 enum { USAGE_CLIENTS_MAX = 16384 };
 
-enum usage_kind { USAGE_USER, USAGE_CLIENT, USAGE_TOPIC, USAGE_KINDS };
+enum usage_kind { USAGE_USER, USAGE_CLIENT, USAGE_TOPIC, USAGE_GROUP, USAGE_KINDS };
 
 /* Whoever adds to a count takes the same amount away again. */
 enum usage_held {
@@ -47,6 +47,9 @@ struct quota_usages {
     struct quota_usage *last[USAGE_KINDS];
     struct quota_usage *last_by_source;
     struct addr last_source;
+    /* Of the last quota_reader_allow(). The name is borrowed until that request is answered. */
+    const struct call *allowed_call;
+    struct slice allowed_group;
     struct map notes;     /* See throttling.h. */
     size_t delayed_bytes; /* See delay.h. */
 };
@@ -55,7 +58,7 @@ struct quota_usage *usage_of(struct broker *b, enum usage_kind kind, struct slic
 /* Returns NULL for TENANT_SERVER. */
 struct quota_usage *usage_of_tenant(struct broker *b, const struct tenant *tenant);
 
-/* Returns "user", "client" or "topic". */
+/* Returns "user", "client", "topic" or "group". */
 const char *usage_kind_name(enum usage_kind kind);
 
 /* Counts a refusal for `quota usage`, `why` and the metrics. `limit` is a static text: the name of

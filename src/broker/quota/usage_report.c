@@ -5,6 +5,7 @@
 #include "broker/quota/meter.h"
 #include "broker/quota/throttling.h"
 #include "codec/body/body_quota_usage.h"
+#include "codec/lmq.h"
 #include "rpc/reply.h"
 
 enum { ROWS_MAX = 5000, SECOND_MS = 1000 };
@@ -21,8 +22,10 @@ struct listing {
 static bool may_see(const struct listing *listing, enum usage_kind kind, struct slice name)
 {
     if (listing->sees_all) return true;
-    if (kind != USAGE_TOPIC) return kind == USAGE_USER && slice_eq(name, listing->own_user);
-    struct need need = {RESOURCE_TOPIC, name, ACTION_PUB | ACTION_SUB | ACTION_GET};
+    if (kind == USAGE_CLIENT) return false;
+    if (kind == USAGE_USER) return slice_eq(name, listing->own_user);
+    struct need need = {kind == USAGE_GROUP ? RESOURCE_GROUP : RESOURCE_TOPIC, name,
+                        ACTION_PUB | ACTION_SUB | ACTION_GET};
     return access_allows(listing->broker, listing->call, &need);
 }
 
@@ -72,11 +75,15 @@ static void add_row(struct listing *listing, struct quota_usage *usage)
     buf_put(&listing->rows, &row, sizeof row);
 }
 
-/* Returns NULL if the broker has no such user or topic. */
+/* Returns NULL if the broker has no such user, topic or group. */
 static struct quota_usage *open_record(struct broker *b, struct quota_subject subject)
 {
     if (subject.type == QUOTA_TOPIC)
         return topics_find(b->topics, subject.name) ? usage_of(b, USAGE_TOPIC, subject.name) : NULL;
+    if (subject.type == QUOTA_GROUP) {
+        bool exists = !name_is_lmq(subject.name) && groups_find(b->groups, subject.name);
+        return exists ? usage_of(b, USAGE_GROUP, subject.name) : NULL;
+    }
     struct tenant tenant = tenant_of_names(b, subject.name, SLICE(""));
     return tenant.kind == TENANT_USER ? usage_of_tenant(b, &tenant) : NULL;
 }
@@ -98,7 +105,7 @@ static void open_idle_records(struct broker *b)
 
 static void add_rows(struct listing *listing, bool are_throttled)
 {
-    static const enum usage_kind order[] = {USAGE_USER, USAGE_TOPIC, USAGE_CLIENT};
+    static const enum usage_kind order[] = {USAGE_USER, USAGE_TOPIC, USAGE_GROUP, USAGE_CLIENT};
     for (size_t i = 0; i < USAGE_KINDS; i++) {
         const struct map *records = &feature_quota_usage(listing->broker)->records[order[i]];
         const struct map_entry *entry;
@@ -112,11 +119,13 @@ static void add_rows(struct listing *listing, bool are_throttled)
 
 static err_t add_named_row(struct listing *listing, struct slice key)
 {
+    static const enum usage_kind kinds[QUOTA_SUBJECT_TYPES] = {
+        [QUOTA_USER] = USAGE_USER, [QUOTA_TOPIC] = USAGE_TOPIC, [QUOTA_GROUP] = USAGE_GROUP};
     struct quota_subject subject;
     err_t e = quota_key_parse(key, &subject);
     if (e) return e;
     if (!subject.name.n) return err_new(ERR_INVALID, "a default has no usage");
-    if (!may_see(listing, subject.type == QUOTA_USER ? USAGE_USER : USAGE_TOPIC, subject.name))
+    if (!may_see(listing, kinds[subject.type], subject.name))
         return err_new(ERR_NO_PERMISSION,
                        "no permission to see the usage of %.*s, which needs Get on the cluster",
                        SLICE_ARG(key));

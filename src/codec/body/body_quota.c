@@ -17,8 +17,9 @@ const struct quota_limit_names quota_limit_names[QUOTA_LIMITS] = {
     [QUOTA_RETAINED_BYTES] = {"retainedBytes", "retained-bytes"},
 };
 
-static const char *const prefixes[QUOTA_SUBJECT_TYPES] = {"user/", "topic/"};
-static const char *const default_keys[QUOTA_SUBJECT_TYPES] = {"default-user", "default-topic"};
+static const char *const prefixes[QUOTA_SUBJECT_TYPES] = {"user/", "topic/", "group/"};
+static const char *const default_keys[QUOTA_SUBJECT_TYPES] = {"default-user", "default-topic",
+                                                              "default-group"};
 
 struct slice quota_key_format(struct quota_subject subject, char out[static QUOTA_KEY_BYTES])
 {
@@ -48,8 +49,9 @@ err_t quota_key_parse(struct slice key, struct quota_subject *out)
         return NULL;
     }
     return err_new(ERR_INVALID,
-                   "the subject of a quota is user/NAME, topic/NAME, default-user or "
-                   "default-topic; a name has 1 to %d bytes and no control characters",
+                   "the subject of a quota is user/NAME, topic/NAME, group/NAME, default-user, "
+                   "default-topic or default-group; a name has 1 to %d bytes and no control "
+                   "characters",
                    QUOTA_NAME_MAX_BYTES);
 }
 
@@ -199,16 +201,26 @@ err_t quota_change_decode(struct slice body, struct arena *arena, struct quota_e
     return e;
 }
 
+static bool limit_applies(enum quota_limit limit, enum quota_subject_type type)
+{
+    if (type == QUOTA_GROUP) return limit == QUOTA_MESSAGES_OUT || limit == QUOTA_BYTES_OUT;
+    return type == QUOTA_USER || limit < QUOTA_CONNECTIONS;
+}
+
 err_t quota_entry_check(const struct quota_entry *entry)
 {
     struct quota_subject subject = {0};
     err_t e = quota_key_parse(entry->key, &subject);
-    if (e || subject.type == QUOTA_USER) return e;
-    for (enum quota_limit limit = QUOTA_CONNECTIONS; limit < QUOTA_LIMITS; limit++) {
+    for (enum quota_limit limit = 0; !e && limit < QUOTA_LIMITS; limit++) {
         int64_t value = entry->values.of[limit];
         if (value == QUOTA_UNSET || value == QUOTA_KEEP) continue;
+        if (limit_applies(limit, subject.type)) continue;
+        if (subject.type == QUOTA_GROUP)
+            return err_new(ERR_INVALID,
+                           "a consumer group has the limits messages-out and bytes-out, not %s",
+                           quota_limit_names[limit].option);
         return err_new(ERR_INVALID, "the limit %s applies to users, not to topics",
                        quota_limit_names[limit].option);
     }
-    return NULL;
+    return e;
 }

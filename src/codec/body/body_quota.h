@@ -5,14 +5,15 @@
 
 #include "codec/body/bean.h"
 
-enum quota_subject_type { QUOTA_USER, QUOTA_TOPIC, QUOTA_SUBJECT_TYPES };
+enum quota_subject_type { QUOTA_USER, QUOTA_TOPIC, QUOTA_GROUP, QUOTA_SUBJECT_TYPES };
 
 struct quota_subject {
     enum quota_subject_type type;
-    struct slice name; /* Empty for the default user or topic. */
+    struct slice name; /* Empty for the default of its type. */
 };
 
-/* The first four are rates per second. The others apply only to users. */
+/* The first four are rates per second. The others apply only to users. A consumer group has only
+ * the two rates out. */
 enum quota_limit {
     QUOTA_MESSAGES_IN,
     QUOTA_BYTES_IN,
@@ -44,7 +45,7 @@ struct quota_values {
 };
 
 struct quota_entry {
-    struct slice key; /* "user/NAME", "topic/NAME", "default-user" or "default-topic" */
+    struct slice key; /* Such as "user/NAME", "group/NAME" or "default-topic". */
     struct quota_values values;
 };
 

@@ -6,7 +6,7 @@
 #include "codec/body/body_quota.h"
 
 struct usage_row {
-    struct slice kind; /* "user", "client" or "topic" */
+    struct slice kind; /* "user", "client", "topic" or "group" */
     struct slice name;
     struct quota_values used;
     struct quota_values limits; /* 0: none. */

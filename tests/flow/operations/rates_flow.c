@@ -281,6 +281,50 @@ TEST(rates, a_pop_waits_before_its_invisible_time_starts_and_keeps_the_order)
     }
 }
 
+/* Each reader has a connection of its own. Even ones pull, and odd ones pop. */
+TEST(rates, more_consumers_get_no_more_than_the_rate_of_their_group)
+{
+    for (int readers = 1; readers <= 16; readers *= 4) {
+        struct flow *f = start(200);
+        struct caller *first = f->caller, *callers[16];
+        for (int i = 0; i < readers; i++)
+            callers[i] = flow_caller(f);
+        set_quota(f, readers == 4 ? "default-group" : "group/G", "messagesOut", 10);
+        int64_t begun_ms = now_ms(f), messages = 0;
+        for (int i = 0; now_ms(f) - begun_ms < 5000; i++) {
+            f->caller = callers[i % readers];
+            messages += (int64_t)(i % 2 ? pop_once(f).count : flow_pull(f, "T", 0, 0, "*").count);
+        }
+        f->caller = first;
+        assert_in_range(messages, 58, 62);
+        struct usage_row row = usage(f, NULL, "group/G").rows.items[0];
+        EXPECT(row.is_throttled && row.limits.of[QUOTA_MESSAGES_OUT] == 10);
+        const struct frame *why = access_ask(f, NULL, REQUEST_WHY_GROUP, "", "consumerGroup=G");
+        EXPECT(access_contains(why->body, "group G exceeds the receive quota of 10 messages"));
+        struct pop_header other = pop_fields(f);
+        other.consumer_group = SLICE("other");
+        EXPECT_EQ(pop_with(f, &other).count, readers == 4 ? 10 : 32);
+        for (int i = 0; i < readers; i++)
+            caller_close(callers[i]);
+        flow_stop(f);
+    }
+}
+
+TEST(rates, a_group_has_only_the_rates_out)
+{
+    static const char *const bodies[] = {
+        "{\"subject\":\"group/G\",\"limits\":{\"messagesIn\":1}}",
+        "{\"subject\":\"default-group\",\"limits\":{\"connections\":1}}",
+        "{\"subject\":\"group/no good\",\"limits\":{\"messagesOut\":1}}",
+        "{\"subject\":\"group/%LMQ%a\",\"limits\":{\"messagesOut\":1}}",
+    };
+    struct flow *f = start(0);
+    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+        EXPECT_EQ(access_ask(f, "root", REQUEST_PUT_QUOTA, bodies[i], "x=1")->code,
+                  RESPONSE_INVALID_PARAMETER);
+    flow_stop(f);
+}
+
 TEST(rates, a_repeated_ordered_pop_gets_its_whole_batch_again)
 {
     struct flow *f = start(5);

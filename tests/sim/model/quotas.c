@@ -33,7 +33,7 @@ static void on_result(struct model *m, struct send *s, const char *error)
 static void limit_consumers(struct model *m, void *state)
 {
     static const char *const subjects[] = {"--topic Plain", "--topic Fifo", "--default-topic",
-                                           "--default-user"};
+                                           "--default-user", "--default-group"};
     (void)state;
     const char *subject = subjects[model_draw(m, sizeof subjects / sizeof *subjects)];
     command_run(m, "quota set %s --messages-out %d", subject, 30 + model_draw(m, 60));

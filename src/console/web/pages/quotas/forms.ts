@@ -53,24 +53,27 @@ function fieldsOf(quota: Quota | undefined, ...limits: Limit[]): HTMLElement {
   return fieldRow(limits.map(field));
 }
 
-function rateFields(quota?: Quota): Child {
-  return [
-    h("p", { class: "hint" }, t.valueHint),
-    fieldsOf(quota, "messagesIn", "bytesIn"),
-    fieldsOf(quota, "messagesOut", "bytesOut"),
-  ];
-}
-
-function holdingFields(quota?: Quota): Child {
-  return [
+/** Returns a function that picks the fields of a kind. They keep their values when it changes. */
+function limitFields(quota?: Quota): (kind: Kind) => Child {
+  const hint = h("p", { class: "hint" }, t.valueHint);
+  const ratesIn = fieldsOf(quota, "messagesIn", "bytesIn");
+  const ratesOut = fieldsOf(quota, "messagesOut", "bytesOut");
+  const holdings = [
     fieldsOf(quota, "connections", "waiting"),
     fieldsOf(quota, "topics", "groups"),
     fieldsOf(quota, "retainedBytes"),
+  ];
+  return (kind) => [
+    hint,
+    !kind.endsWith("group") && ratesIn,
+    ratesOut,
+    kind.endsWith("user") && holdings,
   ];
 }
 
 function parametersOf(kind: Kind, name: Maybe<string>): Record<string, string | boolean> {
   if (kind === "default-user") return { defaultUser: true };
+  if (kind === "default-group") return { defaultGroup: true };
   return kind === "default-topic" ? { defaultTopic: true } : { [kind]: name ?? "" };
 }
 
@@ -85,12 +88,12 @@ async function save(subject: object, values: Values, old?: Quota): Promise<void>
 
 export function openAdd(onChanged: () => void): void {
   const name = textField({ name: "name", label: common.name, required: true });
-  const [rates, holdings] = [rateFields(), holdingFields()];
-  const rest = stack(name, rates, holdings);
+  const fieldsFor = limitFields();
   let kind: Kind = "user";
+  const rest = stack(name, fieldsFor(kind));
   function onchange({ target }: Event): void {
     kind = (target as HTMLSelectElement).value as Kind;
-    replace(rest, !kind.startsWith("default") && name, rates, kind.endsWith("user") && holdings);
+    replace(rest, !kind.startsWith("default") && name, fieldsFor(kind));
   }
   const choices = KINDS.map((one) => [one, t[one]] as const);
   formDialog({
@@ -107,7 +110,7 @@ export function openAdd(onChanged: () => void): void {
 export function openEdit(quota: Quota, onChanged: () => void): void {
   formDialog({
     title: t.editOf(subjectOf(quota)),
-    fields: [rateFields(quota), quota.kind.endsWith("user") && holdingFields(quota)],
+    fields: [limitFields(quota)(quota.kind)],
     submitLabel: common.save,
     submit: (values) => save(parametersOf(quota.kind, quota.name), values, quota).then(onChanged),
   });

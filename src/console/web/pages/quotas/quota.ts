@@ -5,7 +5,14 @@ import { byteRate, bytes, number, rate } from "../../components/values";
 import type { RowOf } from "../../lib/api";
 import { t } from "./texts";
 
-export const KINDS = ["user", "topic", "default-user", "default-topic"] as const;
+export const KINDS = [
+  "user",
+  "topic",
+  "group",
+  "default-user",
+  "default-topic",
+  "default-group",
+] as const;
 export const RATES = ["messagesIn", "bytesIn", "messagesOut", "bytesOut"] as const;
 /** Only users have these. */
 export const HOLDINGS = ["connections", "waiting", "topics", "groups", "retainedBytes"] as const;

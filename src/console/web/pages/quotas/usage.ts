@@ -1,4 +1,4 @@
-// What each user, client and topic uses, with the throttled ones first.
+// What each user, client, topic and group uses, with the throttled ones first.
 
 import { excerpt } from "../../components/excerpt";
 import { stack } from "../../components/layout";
@@ -17,7 +17,7 @@ import { t } from "./texts";
 const REFRESH_MS = 5000;
 
 interface Usage extends RowOf<"quota usage", "usage"> {
-  kind: "user" | "client" | "topic";
+  kind: "user" | "client" | "topic" | "group";
 }
 
 function note(...content: Child[]): HTMLElement {
