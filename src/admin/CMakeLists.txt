@@ -109,6 +109,7 @@ room(admin
     group/classes.c
     group/describe.c
     group/detail.c
+    group/exclusion.c
     group/group.c
     group/list.c
     group/lookup.c
@@ -215,6 +216,7 @@ room(admin
     run.c
     run_error.c
     scale/apply.c
+    scale/blockers.c
     scale/command.c
     scale/plan.c
     scale/sample.c

@@ -9,7 +9,7 @@
     X(topic_resize_commands) \
     X(topic_purge_commands) X(topic_delete_commands) X(topic_perm_commands) X(topic_stats_commands) X(lite_commands) \
     X(static_commands) X(group_list_commands) X(group_view_commands) X(group_change_commands) \
-    X(group_consumer_commands) \
+    X(group_consumer_commands) X(group_exclusion_commands) \
     X(group_reset_commands) X(group_class_commands) X(scale_commands) X(message_find_commands) \
     X(message_read_commands) X(message_send_commands) X(message_trace_commands) \
     X(message_rt_commands) X(message_browse_commands) X(message_body_commands) \

@@ -320,7 +320,7 @@ static bool has_row(const char *name)
 static bool is_tested_elsewhere(const char *name)
 {
     static const char *const others[] = {"why queue", "why group", "why message", "why send", "transaction list", "transaction resume", "getBrokerEpoch", "decodeMessageId", "dlq show",
-                                         "group scale", "group update", "group classes",
+                                         "group scale", "group update", "group classes", "group exclude", "group include",
                                          "group drop-class", "replica status", "replica transfer",
                                          "replica add", "replica remove", "replica elect",
                                          "replica replace", "cluster can-stop",

@@ -25,6 +25,7 @@ room(base
     metrics/metric_text.c
     pool.c
     printable.c
+    shell_word.c
     config/properties_file.c
     config/secret_keys.c
     slice.c
@@ -45,5 +46,6 @@ room(base
     keyed_hash_test.c
     metrics/metrics_test.c
     pool_test.c
+    shell_word_test.c
     units_test.c
   LIBS Threads::Threads)

@@ -35,6 +35,7 @@ room(broker
     cluster_client.c
     advertised.c
     dispatch.c
+    exclusions.c
     feature_table.c
     follower_state.c
     options.c
@@ -431,6 +432,7 @@ room(broker
     why/history.c
     why/inquiry.c
     why/java_safety.c
+    why/membership.c
     why/message.c
     why/message_kind.c
     why/pace.c

@@ -5,6 +5,7 @@
 #include "broker/dedup/index.h"
 #include "broker/definitions/definitions.h"
 #include "broker/definitions/home.h"
+#include "broker/exclusions.h"
 #include "broker/feature_table.h"
 #include "broker/forecast/notices.h"
 #include "broker/filters/filters.h"
@@ -74,6 +75,12 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     err_drop(e,
              "the compacted topic's messages are stored only in the commit log until the next "
              "start");
+}
+
+static void on_group_replaced(void *ctx, const struct group_config *before, const struct group_config *now)
+{
+    dead_letters_follow_group(ctx, before, now);
+    exclusions_follow_group(ctx, before, now);
 }
 
 /* The members of a group share its queues anew when one comes or goes. */
@@ -157,7 +164,7 @@ static err_t open_meta(struct broker *b, const char *folder)
     };
     struct groups_options groups = {
         .folder = folder, .auto_create = cfg->broker.auto_create_group, .create_system = cfg->broker.create_system_group, .lmq = cfg->store.lmq,
-        .changed = group_publish, .replaced = dead_letters_follow_group, .changed_ctx = b,
+        .changed = group_publish, .replaced = on_group_replaced, .changed_ctx = b,
     };
     struct offsets_options offsets = {
         .folder = folder, .flush_interval_ms = cfg->broker.flush_offsets_ms, .version_step = cfg->broker.offset_version_step,
@@ -264,6 +271,7 @@ static struct broker *broker_alloc(const struct broker_options *options)
     random_init(&b->random, options->seed);
     members_init(&b->members, b->tasks, &b->cfg->broker.subscription_consistency, on_group_changed, on_view_changed, b);
     b->members.mode_of_group = mode_of_group;
+    b->members.is_excluded = exclusions_name_client;
     b->guests = GUESTS_EMPTY;
     locks_init(&b->locks, b->tasks);
     stats_init(&b->stats);

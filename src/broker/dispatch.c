@@ -5,6 +5,7 @@
 #include "broker/classes/classes.h"
 #include "broker/connections/connections.h"
 #include "broker/definitions/gate.h"
+#include "broker/exclusions.h"
 #include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/master_slave/master_slave.h"
@@ -43,6 +44,7 @@ void broker_serve_admitted(void *broker, struct call *call)
     if (!e && replicated_is_on(b)) e = replicated_check_request(b, call->code);
     if (!e && replicated_is_on(b)) e = replicated_check_read(b, call->frame);
     if (!e) e = table_growth_check(b, call);
+    if (!e) e = exclusions_check_request(b, call);
     if (e)
         call_fail(call, e);
     else if (!b->mappings.topics.count || !static_take(b, call))

@@ -2,6 +2,7 @@ room(meta
   SOURCES
     attributes.c
     delay_offsets.c
+    exclusions.c
     flat_rows.c
     group_spec.c
     groups.c
@@ -24,6 +25,7 @@ room(meta
     topics.c
     topics_file.c
   TESTS
+    exclusions_test.c
     flat_rows_test.c
     golden_test.c
     groups_test.c

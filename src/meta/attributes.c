@@ -5,6 +5,7 @@
 #include "codec/body/body_topic_restore.h"
 #include "codec/dedup.h"
 #include "codec/transaction_owner.h"
+#include "meta/exclusions.h"
 
 enum { MONTH_MINUTES = 30 * 24 * 60 };
 
@@ -40,6 +41,7 @@ static const struct rule group_rules[] = {
     {"dlq.reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
     {"dlq.reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
     {"dlq.reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
+    {EXCLUSION_PREFIX, true, NUMBER, NULL, 0, INT64_MAX, UNIT_NONE},   /* and a client id */
     {"lite.bind.topic", true, TEXT, NULL, 0, 0, UNIT_NONE},
     {"lite.sub.client.max.event.cnt", true, NUMBER, NULL, 10, INT64_MAX, UNIT_NONE},
     {"lite.sub.client.quota", true, NUMBER, NULL, -1, INT64_MAX, UNIT_NONE},
@@ -72,6 +74,7 @@ static const struct {
 
 static const struct rule *find_rule(const struct rule_set *set, struct slice key)
 {
+    if (exclusion_is_key(key)) key = SLICE(EXCLUSION_PREFIX);
     for (size_t i = 0; i < set->count; i++)
         if (slice_eq(key, slice_text(set->rules[i].key))) return &set->rules[i];
     return NULL;
@@ -312,6 +315,14 @@ static err_t prepare_edits(const struct rule_set *set, const struct attributes *
     return e;
 }
 
+static err_t check_exclusion_count(const struct attributes *all)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < all->pairs.count; i++) count += exclusion_is_key(all->pairs.items[i].key);
+    if (count <= EXCLUSIONS_MAX) return NULL;
+    return err_new(ERR_REFUSED, "a group can exclude at most %d consumers; end an exclusion with 'skylark admin group include'", EXCLUSIONS_MAX);
+}
+
 err_t attributes_edit(enum attributes_of of, const struct attributes *now, const struct attributes *edits, struct arena *arena,
                       struct attributes *out)
 {
@@ -327,6 +338,7 @@ err_t attributes_edit(enum attributes_of of, const struct attributes *now, const
         struct pair *p = &edits->pairs.items[i];
         if (p->key.p[0] == '+') e = add(&result, real_key(p->key), p->value, arena);
     }
+    if (!e) e = check_exclusion_count(&result);
     if (!e) *out = result;
     return e;
 }

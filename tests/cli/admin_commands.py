@@ -225,6 +225,8 @@ LINES = [
     ("consumerStatus -g shipping", "10.0.0.2@8  V5_5_0"), ("subscription check shipping", "subscriptionsAgree  true"),
     ("group consumer shipping 10.0.0.2@8", "PROP_CLIENT_VERSION"), ("broker resources", "b-1"),
     ("connection list", "10.0.0.2@8"),
+    ("group exclude shipping 10.0.0.2@8 --force", "skylark admin group include shipping 10.0.0.2@8"),
+    ("group include shipping 10.0.0.2@8", "consumer included"),
     ("startMonitoring --interval 1 --rounds 1", "no findings"),
     ("getBrokerLiteInfo -b {broker} -d", "Chats  chatters"), ("getParentTopicInfo -p Chats", "b-1         -1   1"),
     ("getLiteTopicInfo -p Chats -l room-1 -s", "10.0.0.3@9  chatters"), ("getLiteClientInfo -p Chats -g chatters -c 10.0.0.3@9 -s", "room-1"),

@@ -109,6 +109,7 @@ flow_program(group_flow_test
     consuming/class_admin_flow.c
     consuming/classes_kit.c
     consuming/group_kit.c
+    consuming/exclusion_flow.c
     consuming/scale_flow.c
     consuming/stranded_flow.c
     consuming/silence_flow.c

@@ -9,6 +9,7 @@
 #include "codec/body/body_bridges.h"
 #include "codec/body/body_group_config.h"
 #include "codec/body/body_lists.h"
+#include "meta/exclusions.h"
 
 void inventory_init(struct job *j, struct inventory *inventory, size_t capacity)
 {
@@ -92,6 +93,18 @@ static err_t read_topics(const struct reading *r)
     return NULL;
 }
 
+/* An exclusion is about one process, so no file holds it, and applying a file leaves it alone. */
+static void read_group_attributes(const struct reading *r, const struct group_config *config,
+                                  struct decl *group)
+{
+    struct attributes kept = {{NULL, 0}};
+    for (size_t i = 0; i < config->attributes.count; i++) {
+        if (exclusion_is_key(config->attributes.items[i].key)) continue;
+        *DECL_APPEND(r->arena, kept.pairs) = config->attributes.items[i];
+    }
+    decl_set_attributes(group, kept.pairs.items, kept.pairs.count, r->arena);
+}
+
 static err_t read_groups(const struct reading *r)
 {
     struct group_table table;
@@ -102,7 +115,7 @@ static err_t read_groups(const struct reading *r)
         struct decl *group = add(r, DECL_GROUP, config->name);
         group->original = config;
         decl_read_bean(group, &group_config_bean, config, r->arena);
-        decl_set_attributes(group, config->attributes.items, config->attributes.count, r->arena);
+        read_group_attributes(r, config, group);
     }
     return e;
 }

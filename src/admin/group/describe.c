@@ -11,7 +11,7 @@ struct description {
 };
 
 static const struct column member_columns[] = {
-    {"kind", CELL_TEXT}, {"queues", CELL_NUMBER}, {"idle", CELL_FLAG}};
+    {"kind", CELL_TEXT}, {"queues", CELL_NUMBER}, {"idle", CELL_FLAG}, {"state", CELL_TEXT}};
 static const struct column queue_columns[] = {
     {"lag", CELL_NUMBER}, {"lagMs", CELL_NUMBER}, {"holder", CELL_TEXT}, {"mode", CELL_TEXT}};
 
@@ -53,7 +53,7 @@ static const struct cell *copy_row(struct table *to, const struct table *from, s
 static void extend_members(struct job *job, const struct group_detail *detail)
 {
     struct table before;
-    struct table *table = widen_table(job, "members", member_columns, 3, &before);
+    struct table *table = widen_table(job, "members", member_columns, 4, &before);
     for (size_t row = 0; table && row < table_rows(&before); row++) {
         const struct member_summary *member =
             group_detail_member(detail, copy_row(table, &before, row)->text);
@@ -63,10 +63,13 @@ static void extend_members(struct job *job, const struct group_detail *detail)
         row_text(table, slice_text(!knows_kind ? NULL : member->grpc ? "grpc" : "remoting"));
         row_known_number(table, queues);
         if (queues >= 0 || detail->broadcasts) {
-            row_flag(table, !queues && !detail->broadcasts);
+            bool takes_queues = !member || member->state <= CONSUMER_ACTIVE;
+            row_flag(table, !queues && !detail->broadcasts && takes_queues);
         } else {
             row_none(table);
         }
+        bool knows_state = member && member->state >= 0;
+        row_text(table, slice_text(knows_state ? consumer_state_names[member->state] : NULL));
     }
 }
 

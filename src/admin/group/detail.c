@@ -63,6 +63,7 @@ static void sort_members(struct group_detail *detail)
         if (kept && !compare_members(&rows[kept - 1], &rows[i])) {
             rows[kept - 1].queues = total_of_numbers(rows[kept - 1].queues, rows[i].queues);
             rows[kept - 1].grpc |= rows[i].grpc;
+            if (rows[i].state > rows[kept - 1].state) rows[kept - 1].state = rows[i].state;
         } else {
             rows[kept++] = rows[i];
         }
@@ -250,6 +251,7 @@ static void add_members(struct job *job, struct group_detail *detail, const stru
         struct member_summary *slot = ADD(job, detail->members);
         if (!slot) return;
         *slot = (struct member_summary){.client_id = members.connections.items[i].client_id,
+                                        .state = SUMMARY_UNKNOWN,
                                         .queues = SUMMARY_UNKNOWN};
     }
 }

@@ -301,7 +301,8 @@ const struct command group_view_commands[] = {
          "message? " SHAPE_GROUP_SETTINGS
          " consumeType messageModel consumeFromWhere subscriptionDifference? consumeTps:number "
          "diffTotal:int inflightTotal:int lag:int lagMs:int members:[clientId! clientAddr language "
-         "version kind queues:int idle:bool] subscriptions:[topic! expressionType subExpression] "
+         "version kind queues:int idle:bool state] "
+         "subscriptions:[topic! expressionType subExpression] "
          "queues:[topic! brokerName queueId:int! brokerOffset:int consumerOffset:int clientIP "
          "diff:int inflight:int lastTimestamp:time lag:int lagMs:int holder mode]",
      .routes = API_ROUTES({"GET", "/groups/{group}", "getGroup", API_PARAMS(API_GROUP)})},

@@ -322,6 +322,28 @@ static void note_single_broker(const struct refusal_survey *survey,
                        SLICE_ARG(other)));
 }
 
+/* A stuck consumer explains a lag better than any other broker's advice on capacity. */
+static int rank_group_answer(const struct why *why)
+{
+    for (size_t i = 0; i < why->causes.count; i++)
+        if (slice_eq(why->causes.items[i].name, SLICE(WHY_CONSUMER_STUCK))) return 2;
+    const struct pair *lag = why_find_fact(why, "lag");
+    return lag && !slice_eq(lag->value, SLICE("0"));
+}
+
+/* The first line of the output is that of the broker which holds the lag. The sort is stable. */
+static void rank_group_answers(const struct admin_reasons *reasons)
+{
+    struct admin_reason *all = reasons->list.items;
+    for (size_t i = 1; i < reasons->list.count; i++) {
+        struct admin_reason moved = all[i];
+        size_t at = i;
+        for (; at && rank_group_answer(&all[at - 1].why) < rank_group_answer(&moved.why); at--)
+            all[at] = all[at - 1];
+        all[at] = moved;
+    }
+}
+
 static void on_surveyed(struct refusal_survey *survey)
 {
     const struct admin_reasons *reasons = survey->ctx;
@@ -341,6 +363,7 @@ static void on_surveyed(struct refusal_survey *survey)
     }
     note_single_broker(survey, reasons);
     why_add_hints(survey, reasons);
+    if (survey->query.group.n) rank_group_answers(reasons);
     admin_end(survey->admin, NULL);
 }
 

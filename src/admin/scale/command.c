@@ -165,7 +165,7 @@ static err_t confirm_pause(struct job *j)
     return NULL;
 }
 
-static void on_sampled(struct job *j)
+static void plan_and_finish(struct job *j)
 {
     const struct scale *s = j->state;
     scale_plan(j);
@@ -181,6 +181,14 @@ static void on_sampled(struct job *j)
         job_fail(j, e);
     else
         scale_apply(j, report);
+}
+
+static void on_sampled(struct job *j)
+{
+    if (param_has(j->params, "apply"))
+        plan_and_finish(j);
+    else
+        scale_find_blockers(j, plan_and_finish);
 }
 
 static void on_surveyed(struct job *j)

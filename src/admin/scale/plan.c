@@ -226,7 +226,7 @@ static void plan_remedies(struct job *j, struct scale_topic *t, const struct cen
     }
     *queues = plan_queues(j, t);
     *pop = plan_pop(j, t, c);
-    if (!is_limited_by_queues(t) || t->wanted <= t->queues) return;
+    if (!is_limited_by_queues(t) || t->wanted <= t->queues || t->blocker.n) return;
     if (pop->changes && t->consumers && !t->ordered)
         t->recommended = REMEDY_POP;
     else if (queues->changes)
@@ -281,7 +281,10 @@ static struct slice write_advice(struct job *j, const struct scale_topic *t)
         buf_put_text(&text, "Each broadcasting consumer gets every message and keeps its own "
                             "offsets, so more consumers do not help, and the lag is unknown.");
     } else {
-        describe_backlog(t, &text);
+        if (t->blocker.n)
+            buf_put_slice(&text, t->blocker);
+        else
+            describe_backlog(t, &text);
         describe_limit(j->state, t, &text);
     }
     struct slice advice = job_copy(j, buf_slice(&text));

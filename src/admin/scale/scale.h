@@ -1,8 +1,9 @@
 /* scale.h: what the parts of `group scale` share.
  *
- * The command surveys the group (survey.c), measures its rates (sample.c), decides which remedies
- * are possible (plan.c), carries one out (apply.c) and prints the result (command.c). All state is
- * in the job's arena, and j->state points to the struct scale. Thread: loop.
+ * The command surveys the group (survey.c), measures its rates (sample.c), looks for consumers that
+ * do no work (blockers.c), decides which remedies are possible (plan.c), carries one out (apply.c)
+ * and prints the result (command.c). All state is in the job's arena, and j->state points to the
+ * struct scale. Thread: loop.
  */
 #ifndef SKYLARK_ADMIN_SCALE_SCALE_H
 #define SKYLARK_ADMIN_SCALE_SCALE_H
@@ -88,6 +89,7 @@ struct scale_topic {
     bool has_other_groups;
     bool has_fifo_group;
     struct slice skip_risk; /* why another group may skip messages in new queues; or empty */
+    struct slice blocker;   /* sentences about a consumer that holds the lag; or empty */
 
     /* The rest is set by scale_plan(). */
     enum scale_mode mode;
@@ -141,6 +143,10 @@ const struct group_config *scale_find_group(const struct scale_broker *b, struct
 void scale_survey(struct job *j, job_phase *next);
 /* Reads the offsets, twice unless sample_seconds is 0, then runs `next`. */
 void scale_sample(struct job *j, job_phase *next);
+/* Removes the silent and excluded members that j->replies to GET_GROUP_QUEUES name, and warns. */
+void scale_drop_absent_members(struct job *j);
+/* Asks the brokers for stuck consumers, sets each topic's `blocker`, then runs `next`. */
+void scale_find_blockers(struct job *j, job_phase *next);
 /* Fills in the rest of each topic, and the warnings. Sends no request. */
 void scale_plan(struct job *j);
 /* Carries out the chosen remedy of each topic, then runs `next`. It stops at the first step that a

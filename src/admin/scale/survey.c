@@ -344,16 +344,10 @@ static void add_members(struct job *j, const struct reply *r)
     }
 }
 
-static void on_connections(struct job *j)
+static void on_member_states(struct job *j)
 {
     const struct scale *s = j->state;
-    for (size_t i = 0; i < j->replies.list.count; i++)
-        add_members(j, j->replies.list.items[i]);
-    if (s->members.count > SCALE_MEMBERS_MAX) {
-        job_fail(j, err_new(ERR_REFUSED, "this command handles groups of up to %d consumers",
-                            SCALE_MEMBERS_MAX));
-        return;
-    }
+    scale_drop_absent_members(j);
     for (size_t i = 0; i < s->members.count; i++) {
         const struct scale_member *m = &s->members.items[i];
         struct running_info_header *h = job_take(j, sizeof *h);
@@ -364,6 +358,22 @@ static void on_connections(struct job *j)
         job_ask(j, &m->via, &r, NULL);
     }
     job_wait(j, on_running_info);
+}
+
+static void on_connections(struct job *j)
+{
+    const struct scale *s = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++)
+        add_members(j, j->replies.list.items[i]);
+    if (s->members.count > SCALE_MEMBERS_MAX) {
+        job_fail(j, err_new(ERR_REFUSED, "this command handles groups of up to %d consumers",
+                            SCALE_MEMBERS_MAX));
+        return;
+    }
+    struct group_queues_header *h = job_take(j, sizeof *h);
+    h->consumer_group = s->group;
+    struct request r = {.code = REQUEST_GET_GROUP_QUEUES, .kind = &group_queues_kind, .header = h};
+    ask_brokers(j, &r, on_member_states);
 }
 
 /* --- brokers --- */

@@ -2,6 +2,7 @@
 
 #include "broker/accounts/access.h"
 #include "broker/disk/tier_reads.h"
+#include "broker/exclusions.h"
 #include "os/server_clock.h"
 
 #include <assert.h>
@@ -287,6 +288,7 @@ void long_poll_resume(struct long_poll *poll)
         e = tier_read_error(b);
     }
     if (!e) e = access_check_waiting(b, poll->call, poll->quota.group, poll->quota.topic);
+    if (!e) e = exclusions_check_reader(b, poll->call, poll->quota.group);
     poll->is_resumed = true;
     if (e)
         long_poll_end(poll, LONG_POLL_FAILED, e);

@@ -1,4 +1,5 @@
 #include "broker/classes/classes.h"
+#include "broker/exclusions.h"
 #include "broker/handlers.h"
 #include "broker/locks/lock_shares.h"
 #include "broker/manage/kinds/kinds.h"
@@ -53,6 +54,8 @@ void handle_lock(struct broker *b, struct call *call)
     struct lock_reply reply = {.queues = {NULL, 0}};
     struct class_request sender = {.conn = call->conn, .group = r.group, .client_id = r.client_id};
     struct slice stored_as = classes_resolve(b, &sender);
+    /* A hung consumer would renew its locks for ever. They run out, and are not taken from it. */
+    if (exclusions_name_client(b, r.group, r.client_id)) r.queues.count = 0;
     if (replicated_is_on(b) && write_gate_refusal(b)) {
         repeat_grants(b, call, stored_as, &r);
         arena_done(&arena);

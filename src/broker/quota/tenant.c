@@ -27,18 +27,34 @@ static struct slice shorten(struct slice id, char text[static TENANT_CLIENT_BYTE
     return slice_text(text);
 }
 
+static void keep_client_id(struct slice client, char out[static TENANT_CLIENT_BYTES_MAX])
+{
+    char text[TENANT_CLIENT_BYTES_MAX];
+    *slice_move((uint8_t *)out, shorten(client, text)) = 0;
+    for (char *at = out; *at; at++) {
+        if (*at < ' ' || *at > '~') *at = '?'; /* The id appears in remarks and tables. */
+    }
+}
+
+/* With security, a proxy appends "#USER" to the id (proxy/access/client_key.h). */
+bool tenant_is_client(const struct broker *b, const struct call *call, struct slice client)
+{
+    char kept[TENANT_CLIENT_BYTES_MAX];
+    keep_client_id(client, kept);
+    struct slice named = slice_text(call->client);
+    if (!named.n || !slice_starts(named, slice_text(kept))) return false;
+    const char *rest = call->client + strlen(kept);
+    return !*rest || (b->guard && rest == strrchr(call->client, '#'));
+}
+
 void tenant_assign(const struct broker *b, struct call *call, struct slice user,
                    struct slice client)
 {
-    char text[TENANT_CLIENT_BYTES_MAX];
     const struct account *account =
         user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
     struct named_client *named = must_alloc(sizeof *named);
     named->user_id = account ? account->id : 0;
-    *slice_move((uint8_t *)named->id, shorten(client, text)) = 0;
-    for (char *at = named->id; *at; at++) {
-        if (*at < ' ' || *at > '~') *at = '?'; /* The id appears in remarks and tables. */
-    }
+    keep_client_id(client, named->id);
     free(call->client);
     call->client = (char *)named;
 }

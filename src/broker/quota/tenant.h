@@ -30,6 +30,9 @@ void tenant_admit(const struct broker *b, struct call *call);
 void tenant_assign(const struct broker *b, struct call *call, struct slice user,
                    struct slice client);
 
+/* Returns whether a proxy or console has named this client in the request. */
+bool tenant_is_client(const struct broker *b, const struct call *call, struct slice client);
+
 /* Also works for a request that has waited, and for a nested one. */
 struct tenant tenant_of_call(const struct broker *b, const struct call *call);
 /* For MQTT clients. `user` may be empty. */

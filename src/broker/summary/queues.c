@@ -1,5 +1,6 @@
 /* Answers GET_GROUP_QUEUES: the lag of each queue of one group, and which consumer holds it. */
 #include "broker/classes/classes.h"
+#include "broker/exclusions.h"
 #include "broker/handlers.h"
 #include "broker/summary/census.h"
 #include "codec/handle/pop_info.h"
@@ -12,6 +13,7 @@ enum { QUEUE_ROWS_MAX = 100000 };
 struct holder {
     struct slice client_id;
     int64_t queues;
+    bool answers;
 };
 
 struct description {
@@ -83,9 +85,12 @@ static enum walk_result list_holders(struct walk *walk)
     struct member_group *members = members_consumers(&walk->broker->members, census->only);
     if (!members) return WALK_DONE;
     LIST_EACH(&members->members, node) {
+        const struct client *client = MEMBER_OF(node)->client;
         struct holder *holder = arena_take(&census->arena, sizeof *holder);
-        holder->client_id = arena_copy(&census->arena, slice_text(MEMBER_OF(node)->client->id));
-        map_put(&description_of(census)->holders, holder->client_id, holder);
+        holder->client_id = arena_copy(&census->arena, slice_text(client->id));
+        const struct holder *same =
+            map_put(&description_of(census)->holders, holder->client_id, holder);
+        holder->answers = client->silence.state == CLIENT_ANSWERS || (same && same->answers);
     }
     return WALK_DONE;
 }
@@ -179,6 +184,11 @@ static void add_member(struct description *description, struct member_summary me
         arena_list_add(&description->census.arena, (void **)&reply->members.items,
                        &reply->members.count, sizeof *slot);
     *slot = member;
+    const struct census *census = &description->census;
+    if (exclusions_name_client(census->walk.broker, census->only, member.client_id)) {
+        slot->state = CONSUMER_EXCLUDED;
+        slot->queues = 0;
+    }
 }
 
 /* Consumers that pop share the queues. Beside gRPC consumers, remoting ones may be pulling. */
@@ -194,7 +204,8 @@ static void add_members(struct description *description, const struct census_gro
     const struct map_entry *entry;
     for (size_t at = 0; (entry = map_next(&description->holders, &at));) {
         const struct holder *holder = entry->value;
-        struct member_summary member = {holder->client_id, false, holder->queues + shared};
+        struct member_summary member = {holder->client_id, false, holder->queues + shared,
+                                        holder->answers ? CONSUMER_ACTIVE : CONSUMER_SILENT};
         if (group->row.model == MODEL_BROADCASTING) member.queues = SUMMARY_UNKNOWN;
         add_member(description, member);
     }

@@ -38,7 +38,7 @@ static void count_consumers(struct diagnosis *diagnosis)
     {
         const struct member *member = MEMBER_OF(node);
         if (diagnosis->scope.class && member->class_id != diagnosis->scope.class_id) continue;
-        if (members_is_alias(member)) continue;
+        if (members_is_alias(member) || !member_takes_queues(member)) continue;
         const struct client *same = map_put(&by_id, slice_text(member->client->id), member->client);
         if (!same) continue;
         pair[0] = same;

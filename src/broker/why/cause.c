@@ -1,5 +1,7 @@
 #include "broker/why/cause.h"
 
+#include "codec/body/body_why.h"
+
 const struct cause_kind cause_kinds[CAUSE_COUNT] = {
     [CAUSE_BROKER_NOT_READABLE] =
         {.name = "broker_not_readable",
@@ -100,7 +102,8 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
     [CAUSE_QUOTA] = {.name = "quota_reached",
                      .remedy_name = "raise_quota",
                      .remedy = "See 'skylark admin quota usage', and raise that limit, as in "
-                               "'skylark admin quota set --topic {topic} --messages-out N' or "
+                               "'skylark admin quota set --topic {topic} --messages-out N', "
+                               "'skylark admin quota set --group {group} --messages-out N' or "
                                "'skylark admin quota set --user USER --bytes-out N'"},
     [CAUSE_PULL_REFUSED] = {.name = "pull_refused",
                             .remedy_name = "read_client_log",
@@ -158,6 +161,24 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
                           .remedy_name = "acknowledge_messages",
                           .remedy = "Check that the consumer acknowledges each message, and does "
                                     "not hang, crash or restart before that"},
+    [CAUSE_CONSUMER_STUCK] = {.name = WHY_CONSUMER_STUCK,
+                              .remedy_name = "exclude_consumer",
+                              .remedy = "If it hangs, give its work to the others with: {exclude} "
+                                        "(a job that it is still running may then run twice)"},
+    [CAUSE_CONSUMER_SILENT] = {.name = "consumer_silent",
+                               .remedy_name = "check_consumer",
+                               .remedy = "Check whether its process is frozen or cut off. It gets "
+                                         "its share back 10 s after it answers again"},
+    [CAUSE_ALL_CONSUMERS_EXCLUDED] = {.name = WHY_ALL_CONSUMERS_EXCLUDED,
+                                      .remedy_name = "start_or_include_consumer",
+                                      .remedy =
+                                          "Start another consumer, or run: {include} (if that "
+                                          "one works again)"},
+    [CAUSE_CONSUMER_EXCLUDED] = {.name = "consumer_excluded",
+                                 .remedy_name = "stop_or_include_consumer",
+                                 .remedy = "Stop an excluded consumer, or run: {include} (if that "
+                                           "one works again)",
+                                 .notice = true},
     [CAUSE_CONSUMERS_WITHOUT_QUEUE] =
         {.name = "consumers_without_queue",
          .remedy_name = "add_queues_or_pop",

@@ -28,6 +28,7 @@ enum cause {
     CAUSE_POPS_NOT_STORED,
     CAUSE_TIER_UNREADABLE,
     CAUSE_ORDER_BARRIER,
+    CAUSE_ALL_CONSUMERS_EXCLUDED,
     CAUSE_QUOTA,
     CAUSE_FILTER_INVALID,
     CAUSE_PULL_REFUSED,
@@ -41,6 +42,8 @@ enum cause {
     CAUSE_FAILING,
     CAUSE_ACKNOWLEDGED_LATE,
     CAUSE_TIMING_OUT,
+    CAUSE_CONSUMER_STUCK,
+    CAUSE_CONSUMER_SILENT,
     CAUSE_CONSUMERS_WITHOUT_QUEUE,
     CAUSE_FLOW_CONTROL_COUNT,
     CAUSE_FLOW_CONTROL_SIZE,
@@ -66,6 +69,7 @@ enum cause {
     CAUSE_FILTER_IGNORED,
     CAUSE_UNORDERED_GROUP,
     CAUSE_UNEVEN_ALLOCATION,
+    CAUSE_CONSUMER_EXCLUDED,
     CAUSE_IN_FLIGHT,
     CAUSE_MESSAGES_SKIPPED,
     CAUSE_OFFLINE,
@@ -87,10 +91,12 @@ enum cause {
 struct cause_kind {
     const char *name;
     const char *remedy_name; /* the metric's label */
-    const char *remedy;      /* a sentence, in which {group}, {topic} and {class} are replaced */
-    bool notice;             /* often normal, so that doctor and the metrics leave it out */
-    bool of_capacity;        /* it concerns throughput or order, but stops no single queue */
-    bool outside_lag;        /* it concerns messages that are in no lag, and so explains none */
+    /* A sentence, in which {group}, {topic} and {class} are replaced. {exclude} and {include} stand
+     * for those commands, with the consumer that the finding blames. */
+    const char *remedy;
+    bool notice;      /* often normal, so that doctor and the metrics leave it out */
+    bool of_capacity; /* it concerns throughput or order, but stops no single queue */
+    bool outside_lag; /* it concerns messages that are in no lag, and so explains none */
 };
 
 extern const struct cause_kind cause_kinds[CAUSE_COUNT];

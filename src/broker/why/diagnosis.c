@@ -375,6 +375,7 @@ void diagnosis_run(struct diagnosis *diagnosis)
     diagnosis->scope = (struct scope){.stored_as = diagnosis->group};
     findings_set_topic(diagnosis, (struct slice){NULL, 0});
     check_presence(diagnosis);
+    membership_check_group(diagnosis);
     consumer_settings_check_group(diagnosis);
     check_dead_letters(diagnosis);
     failures_check_group(diagnosis);

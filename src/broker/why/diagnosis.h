@@ -17,6 +17,8 @@ enum {
     DIAGNOSIS_QUIET_MS = 60000,
     /* A message that holds the consumer offset back for this long is reported. */
     DIAGNOSIS_SLOW_MS = 5000,
+    /* After this long, the consumer that has the message is reported as stuck. */
+    DIAGNOSIS_STUCK_MS = 15000,
     DIAGNOSIS_NOTES_MAX = 4,
 };
 
@@ -28,8 +30,9 @@ struct finding {
     int64_t count;         /* of the consumers, queues or messages that it affects */
     int64_t queues;        /* in how many queues it was found; the text describes the first */
     const char *text;
-    bool warns;        /* although its cause is usually a notice */
-    bool follows_stop; /* it is a consequence of a consumer that has stopped asking */
+    struct slice consumer; /* the client id for its remedy; may be empty */
+    bool warns;            /* although its cause is usually a notice */
+    bool follows_stop;     /* it is a consequence of a consumer that has stopped asking */
 };
 
 /* The checks that can be impossible. An answer always lists those that were. */
@@ -56,7 +59,7 @@ struct scope {
     const struct class_report *class; /* NULL if the group has no classes */
     struct slice stored_as;           /* the name under which its offsets are kept */
     uint64_t class_id;
-    size_t consumers; /* remoting consumers, counted by client id */
+    size_t consumers; /* remoting consumers that take queues, counted by client id */
     bool online;      /* it has a consumer */
     bool all_listed;  /* every remoting consumer has listed its queues */
 };
@@ -159,6 +162,9 @@ bool findings_add(struct diagnosis *diagnosis, enum cause cause, int64_t count);
 void findings_describe(struct diagnosis *diagnosis, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Names the consumer that the remedy of the last finding is for. */
+void findings_blame(struct diagnosis *diagnosis, struct slice client_id);
+
 /* Adds a sentence about the past, which is no cause of a lag but explains missing or repeated
  * messages. Those after the first DIAGNOSIS_NOTES_MAX are dropped. */
 void findings_note(struct diagnosis *diagnosis, const char *format, ...)
@@ -205,6 +211,12 @@ void allocation_check_topic(struct diagnosis *diagnosis, const struct examined_t
 /* Returns a sentence to append, about the consumer with the fewest queues of the topic, or "". */
 const char *allocation_describe_lightest(struct diagnosis *diagnosis,
                                          const struct examined_topic *topic);
+
+/* Checks for silent and excluded consumers. */
+void membership_check_group(struct diagnosis *diagnosis);
+
+/* Returns a clause such as "is silent" if the remoting consumer takes no queues, or else NULL. */
+const char *membership_describe_absence(const struct diagnosis *diagnosis, struct slice client_id);
 
 /* Checks what holds back each queue of the topic. */
 void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic);

@@ -3,6 +3,7 @@
 #include "broker/why/pending.h"
 #include "broker/why/consumer_settings.h"
 #include "codec/stored/properties.h"
+#include "meta/exclusions.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -67,6 +68,12 @@ void findings_describe(struct diagnosis *diagnosis, const char *format, ...)
     diagnosis->findings.items[diagnosis->findings.count - 1].text =
         answer_vformat(diagnosis->answer, format, args);
     va_end(args);
+}
+
+void findings_blame(struct diagnosis *diagnosis, struct slice client_id)
+{
+    assert(diagnosis->findings.count);
+    diagnosis->findings.items[diagnosis->findings.count - 1].consumer = client_id;
 }
 
 void findings_note(struct diagnosis *diagnosis, const char *format, ...)
@@ -153,12 +160,25 @@ static const char *choose_remedy(const struct diagnosis *diagnosis, const struct
     return polling && only_polls(diagnosis) ? polling : cause_kinds[cause].remedy;
 }
 
+static struct slice format_command(const struct diagnosis *diagnosis, const struct finding *finding,
+                                   const char *verb)
+{
+    struct buf text = BUF_EMPTY;
+    if (finding->consumer.n)
+        exclusion_put_command(&text, verb, diagnosis->group, finding->consumer);
+    const char *command = answer_format(diagnosis->answer, "%.*s", SLICE_ARG(buf_slice(&text)));
+    buf_done(&text);
+    return slice_text(command);
+}
+
 static const char *format_remedy(const struct diagnosis *diagnosis, const struct finding *finding)
 {
     const struct pair values[] = {
         {SLICE("{group}"), diagnosis->group},
         {SLICE("{topic}"), finding->topic},
         {SLICE("{class}"), finding->class_id},
+        {SLICE("{exclude}"), format_command(diagnosis, finding, "exclude")},
+        {SLICE("{include}"), format_command(diagnosis, finding, "include")},
     };
     const size_t count = sizeof values / sizeof *values;
     struct buf text = BUF_EMPTY;

@@ -222,9 +222,8 @@ static const char *blame_holder(const struct diagnosis *diagnosis,
     if (owners->second && slice_eq(owners->second->consumer->client_id, holder)) return NULL;
     bool suspect = owners->first || queue->owners_known;
     if (!suspect && !queue->at.lag) return NULL;
-    if (!members_consumer_by_id(&diagnosis->broker->members, diagnosis->group, holder)) {
-        return "is no longer a consumer of the group";
-    }
+    const char *absence = membership_describe_absence(diagnosis, holder);
+    if (absence) return absence;
     if (suspect) return "is no longer assigned the queue";
     return is_quiet(queue, queue->at.last_pull.at_ms) ? "does not pull it" : NULL;
 }
@@ -427,14 +426,52 @@ static bool check_auto_commit(struct diagnosis *diagnosis, const struct examined
     return true;
 }
 
+/* Returns the client id of a consumer that has pulled the queue's oldest message long ago and has
+ * not finished it, or an empty one. */
+static struct slice find_stuck_consumer(const struct diagnosis *diagnosis,
+                                        const struct examined_queue *queue)
+{
+    const struct queue_progress *at = &queue->at;
+    const struct held_queue *owner = queue->owners.first;
+    if (!at->uncommitted_since_ms || at->pulled <= at->next) return SLICE("");
+    if (queue->now_ms - at->uncommitted_since_ms < DIAGNOSIS_STUCK_MS) return SLICE("");
+    if (owner) {
+        bool has_message = owner->state.cached > 0 || owner->state.ordered > 0;
+        bool is_stuck = has_message && owner->state.commit_offset <= at->next;
+        return is_stuck && !fails_in_order(queue) ? owner->consumer->client_id : SLICE("");
+    }
+    const struct client *puller =
+        members_client_of(&diagnosis->broker->members, at->last_pull.conn);
+    if (!puller || membership_describe_absence(diagnosis, slice_text(puller->id))) return SLICE("");
+    return slice_text(puller->id);
+}
+
+/* Only in a group of several can another consumer take the queue. */
+static void check_stuck(struct diagnosis *diagnosis, const struct examined_queue *queue)
+{
+    if (diagnosis->scope.consumers < 2) return;
+    struct slice consumer = find_stuck_consumer(diagnosis, queue);
+    if (!consumer.n || !findings_add(diagnosis, CAUSE_CONSUMER_STUCK, 1)) return;
+    findings_describe(diagnosis,
+                      "consumer %.*s has not finished the %s of %s for %lld s, which holds a lag "
+                      "of %lld",
+                      SLICE_ARG(answer_excerpt(consumer)),
+                      findings_name_message(diagnosis, &queue->queue, queue->at.next),
+                      name_queue(diagnosis, queue),
+                      (long long)((queue->now_ms - queue->at.uncommitted_since_ms) / SECOND_MS),
+                      (long long)queue->at.lag);
+    findings_blame(diagnosis, consumer);
+}
+
 static void check_pulls(struct diagnosis *diagnosis, const struct examined_queue *queue)
 {
     if (check_refusal(diagnosis, queue) || check_lock(diagnosis, queue)) return;
     if (check_owners(diagnosis, queue) || !queue->at.lag) return;
     /* An ordered queue has one thread, so its full cache is only a consequence. */
     bool is_ordered = queue->owners.first && queue->owners.first->consumer->orderly;
-    if (is_ordered && (check_auto_commit(diagnosis, queue) || check_slow_message(diagnosis, queue)))
-        return;
+    if (is_ordered && check_auto_commit(diagnosis, queue)) return;
+    check_stuck(diagnosis, queue);
+    if (is_ordered && check_slow_message(diagnosis, queue)) return;
     if (check_flow_control(diagnosis, queue) || check_slow_message(diagnosis, queue)) return;
     check_requested(diagnosis, queue);
 }

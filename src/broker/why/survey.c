@@ -204,7 +204,8 @@ static void ask_consumers(struct survey *survey, struct member_group *members)
     bool lacks_offsets = java_group_lacks_offsets(survey->broker, members);
     MEMBERS_EACH(members, node)
     {
-        ask_consumer(survey, MEMBER_OF(node), lacks_offsets);
+        if (member_takes_queues(MEMBER_OF(node)))
+            ask_consumer(survey, MEMBER_OF(node), lacks_offsets);
     }
 }
 
@@ -312,16 +313,17 @@ const struct survey *survey_find(const struct broker *broker, struct slice group
 
 bool survey_is_current(const struct survey *survey, const struct member_group *members)
 {
-    if (survey->consumer_count != members->count) return false;
-    const struct surveyed_consumer *consumer = survey->consumers;
+    size_t count = 0;
     MEMBERS_EACH(members, node)
     {
         const struct member *member = MEMBER_OF(node);
+        if (!member_takes_queues(member)) continue;
+        if (count == survey->consumer_count) return false;
+        const struct surveyed_consumer *consumer = &survey->consumers[count++];
         if (consumer->conn_id != rpc_conn_id(member->client->conn)) return false;
         if (consumer->class_id != member->class_id) return false;
-        consumer++;
     }
-    return true;
+    return count == survey->consumer_count;
 }
 
 /* The queue frees itself when its open question ends. */

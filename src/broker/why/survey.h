@@ -102,8 +102,8 @@ void survey_start(struct broker *broker, struct member_group *members,
 /* Returns the group's last finished survey, valid within this loop iteration, or NULL. */
 const struct survey *survey_find(const struct broker *broker, struct slice group);
 
-/* Returns whether the survey asked exactly the present members. If not, a rebalance has made the
- * queues in it obsolete. */
+/* Returns whether the survey asked exactly the members that take queues now. If not, a rebalance
+ * has made the queues in it obsolete. */
 bool survey_is_current(const struct survey *survey, const struct member_group *members);
 
 #endif

@@ -222,12 +222,16 @@ static const struct bean_field queue_rows[] = {
 };
 static const struct bean queue_bean = BEAN(struct queue_summary, queue_rows, &queue_blank);
 
+const char *const consumer_state_names[] = {"active", "silent", "excluded", NULL};
+
 static const struct bean_field member_rows[] = {
     ROW(member_summary, client_id, "clientId", text, NULL),
     FLAG(member_summary, grpc, "grpc"),
     ROW(member_summary, queues, "queues", count, NULL),
+    ROW(member_summary, state, "state", choice, consumer_state_names),
 };
-static const struct member_summary member_blank = {.queues = SUMMARY_UNKNOWN};
+static const struct member_summary member_blank = {.queues = SUMMARY_UNKNOWN,
+                                                   .state = SUMMARY_UNKNOWN};
 static const struct bean member_bean = BEAN(struct member_summary, member_rows, &member_blank);
 
 static const struct bean_field group_queues_rows[] = {

@@ -114,10 +114,16 @@ struct queue_summary {
     int32_t mode;        /* enum request_mode_kind */
 };
 
+enum consumer_state { CONSUMER_ACTIVE, CONSUMER_SILENT, CONSUMER_EXCLUDED };
+
+/* "active", "silent" and "excluded". */
+extern const char *const consumer_state_names[];
+
 struct member_summary {
     struct slice client_id;
     bool grpc;
     int64_t queues; /* that it holds or shares, without those of retry topics */
+    int32_t state;  /* enum consumer_state; negative from brokers up to 0.4.0 */
 };
 
 struct group_queues {

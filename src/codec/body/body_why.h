@@ -19,6 +19,10 @@ struct why_copy {
     int32_t reconsume_times;
 };
 
+/* The causes that tools act on. */
+#define WHY_CONSUMER_STUCK "consumer_stuck"
+#define WHY_ALL_CONSUMERS_EXCLUDED "all_consumers_excluded"
+
 /* One reason why a group lags or misses messages. */
 struct why_cause {
     struct slice name;     /* one of those in docs/operate/group-diagnosis.md */

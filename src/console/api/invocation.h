@@ -16,8 +16,4 @@ void api_invocation_fill(struct api_input *input, const char *command,
 void api_invocation_print(struct api_input *input, const struct api_options *options,
                           struct buf *out);
 
-/* Appends one word that sh and bash read as exactly these bytes, which contain no NUL. It is valid
- * UTF-8 on one line, without any character that a terminal or an editor would act on. */
-void api_shell_quote(struct buf *out, struct slice word);
-
 #endif

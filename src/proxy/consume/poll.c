@@ -1,6 +1,7 @@
 #include "proxy/consume/poll_state.h"
 
 #include "base/log.h"
+#include "codec/remoting/exclusion_refusal.h"
 #include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
@@ -19,6 +20,7 @@ enum {
 static void pop(struct poll *p, struct branch *b, int64_t wait_ms);
 static void send_pop(struct poll *p, struct branch *b, int64_t wait_ms);
 static void go_on(struct poll *p);
+static void arm_end(struct poll *p);
 
 /* --- the end --- */
 
@@ -167,12 +169,29 @@ static void on_found(struct poll *p, struct branch *b, const struct frame *frame
     delivery_drop(&p->delivery, on_dropped, b);
 }
 
+/* The broker knew of the exclusion first. The poll leaves the messages to the others, and ends empty. */
+static void sit_out(struct poll *p)
+{
+    facts_renew_group(&p->request->proxy->facts, p->q.group, 0);
+    leave_watches(p);
+    p->count = p->tried = 0;
+    p->plain = false;
+    p->answered_once = true;
+    if (poll_left_ms(p) > EXCLUSION_CHECK_MS) p->ends_ms -= poll_left_ms(p) - EXCLUSION_CHECK_MS;
+    arm_end(p);
+    go_on(p);
+}
+
 static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct branch *b = ctx;
     struct poll *p = b->poll;
     if (p->q.fifo && consume_retries(p->request, b->broker, e, reply, p->ends_ms + CONSUME_RETRY_MS, &p->retry)) return;
     p->popping = NULL;
+    if (!e && reply_is_exclusion(reply->frame)) {
+        sit_out(p);
+        return;
+    }
     b->is_over_quota = !e && reply_is_quota_refusal(reply->frame);
     if (b->is_over_quota && !p->quota_text.n)
         p->quota_text = utf8_valid(reply->frame->remark) ? arena_copy(&p->request->arena, reply->frame->remark) : SLICE(QUOTA_REMARK_PREFIX);

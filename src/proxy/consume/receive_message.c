@@ -54,6 +54,15 @@ static bool find_invisible(struct request *r, const struct v2_receive_message_re
     return v->question.auto_renew || check_invisible_ms(r, v->invisible_ms, r->proxy->cfg->min_invisible_ms);
 }
 
+/* The receive ends empty, and soon enough to notice the end of the exclusion. */
+static void withhold_messages(struct request *r, struct poll_question *q)
+{
+    facts_renew_group(&r->proxy->facts, q->group, EXCLUSION_CHECK_MS);
+    q->in_vain = true;
+    q->lite = false;
+    if (q->wait_ms > EXCLUSION_CHECK_MS) q->wait_ms = EXCLUSION_CHECK_MS;
+}
+
 static void with_facts(struct request *r)
 {
     struct receiving *v = r->state;
@@ -62,6 +71,7 @@ static void with_facts(struct request *r)
     if (!request_has_route(r)) return;
     v->question.fifo = g ? g->config.consume_orderly : v->question.fifo;
     if (g || !v->question.attempts_max) v->question.attempts_max = group_attempts(g);
+    if (presence_is_excluded(r->proxy, g, r->client_id)) withhold_messages(r, &v->question);
     if (!r->call) request_free(r);
     else if (v->question.lite) lite_poll_begin(r, &v->question);
     else poll_begin(r, &v->question);

@@ -374,6 +374,14 @@ void facts_renew_route(struct facts *all, struct slice topic, int64_t age_ms)
     if (!f->loading && f->used_ms - f->fetched_ms >= age_ms) load(f);
 }
 
+const struct group_facts *facts_renew_group(struct facts *all, struct slice group, int64_t age_ms)
+{
+    if (all->proxy->ending) return NULL;
+    struct fact *f = fact_of(all, GROUP, group);
+    if (!f->loading && f->used_ms - f->fetched_ms >= age_ms) load(f);
+    return f->value;
+}
+
 struct route *facts_newest_route(const struct request *r, struct slice topic)
 {
     const struct fact *f = map_get(&r->proxy->facts.tables[ROUTE], topic);

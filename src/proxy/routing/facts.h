@@ -111,6 +111,8 @@ void facts_release(struct request *r);
 void facts_doubt(struct facts *f, struct slice topic);
 /* Asks for the topic's route again if it is at least so old. The known one serves meanwhile. */
 void facts_renew_route(struct facts *f, struct slice topic, int64_t age_ms);
+/* Asks for the group's configuration again if it is at least so old. Returns the known one, which is borrowed, or NULL. */
+const struct group_facts *facts_renew_group(struct facts *f, struct slice group, int64_t age_ms);
 /* Returns the newest known route of the topic whose route the request has. It is borrowed. */
 struct route *facts_newest_route(const struct request *r, struct slice topic);
 /* Returns the order of the topic's keyed sends, or NULL. With `ops`, a missing one is created. */

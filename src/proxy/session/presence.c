@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "codec/body/body_connection.h"
 #include "codec/remoting/requests.h"
+#include "meta/exclusions.h"
 #include "proxy/access/client_key.h"
 #include "proxy/state.h"
 
@@ -11,13 +12,15 @@ enum {
     UNLIST_S = 3, /* The brokers then hear that this proxy has lost the client. */
     KILLED_S = 5,
     FROZEN_S = 35,
+    EXCLUDED_S = 10,
+    EXCLUDED_FIFO_S = 60,
     LOOKUP_MS = 1000,
     RELEASED_PER_SCAN = 256, /* Clients. */
 };
 
 void presence_note_call(struct client *client)
 {
-    if (client) client->presence = (struct presence){0};
+    if (client) client->presence = (struct presence){.excluded_s = client->presence.excluded_s};
 }
 
 void presence_note_cut(struct client *client)
@@ -80,12 +83,39 @@ static void release_unless_moved(struct proxy *proxy, struct client *client)
     broker_request(broker, &lookup);
 }
 
+/* --- an excluded client --- */
+
+bool presence_is_excluded(const struct proxy *proxy, const struct group_facts *group,
+                          struct slice client_key)
+{
+    return group && exclusions_have(&group->config, client_key_id(proxy, client_key));
+}
+
+/* A hung client makes no receive that a broker could refuse, so the proxy asks for the group. */
+static bool has_outlasted_exclusion(struct proxy *proxy, struct client *client)
+{
+    const struct group_facts *group = NULL;
+    if (client->group && handles_oldest_ms(&proxy->handles, client) >= EXCLUSION_CHECK_MS)
+        group = facts_renew_group(&proxy->facts, slice_text(client->group), EXCLUSION_CHECK_MS);
+    if (!group || !presence_is_excluded(proxy, group, slice_text(client->id))) {
+        client->presence.excluded_s = 0;
+        return false;
+    }
+    return ++client->presence.excluded_s >
+           (group->config.consume_orderly ? EXCLUDED_FIFO_S : EXCLUDED_S);
+}
+
 /* --- the scan --- */
 
 /* Returns whether the client was found absent. */
 static bool check_client(struct proxy *proxy, struct client *client, bool may_release)
 {
     struct presence *presence = &client->presence;
+    if (has_outlasted_exclusion(proxy, client) && may_release) {
+        presence->excluded_s = 0;
+        release_messages(proxy, client, "its group excludes it");
+        return true;
+    }
     if (!client->held || presence->has_moved || handles_are_spread(proxy, client)) return false;
     presence->silent_s++;
     if (presence->is_cut && !client->stream && list_empty(&client->polls)) presence->cut_s++;

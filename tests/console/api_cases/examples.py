@@ -94,6 +94,8 @@ CHANGES = [
     ("DELETE", "/topics/Fresh", None, 200),
     ("POST", "/groups", {"group": "fresh", "retryMaxTimes": 3}, 201),
     ("PATCH", "/groups/fresh", {"consumeEnable": False}, 200),
+    ("POST", "/groups/fresh/exclusions", {"clientId": "pod-1@7#8", "force": True}, 200),
+    ("DELETE", "/groups/fresh/exclusions?clientId=pod-1%407%238", None, 200),
     ("DELETE", "/groups/fresh?keepOffset=true", None, 200),
     ("DELETE", "/groups/split/classes/{class}", None, 200),
     ("POST", "/groups/billing/offsets/Orders/reset", {"queue": 0, "offset": 2}, 200),

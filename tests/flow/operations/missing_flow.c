@@ -144,6 +144,7 @@ static const char direct_readers[] =
 static const char writers[] =
     ",topic restore,topic purge,"
     "topic resize,topic create,topic update,group create,group update,group delete,group clone,"
+    "group exclude,group include,"
     "group drop-class,message send,message resend,dlq resend,dlq edit,dlq dismiss,"
     "timer cancel,transaction resume,cluster forget,cluster adopt,cluster repair,"
     "cluster apply,broker drain,broker remove,broker config set,broker config unset,"

@@ -122,7 +122,7 @@ export function groupPage(page: Page): void {
         group.classes?.classes.length
           ? classesCard(name, group.classes, view.refresh)
           : subscriptionsCard(group, states.topics),
-        membersCard(group, states.members),
+        membersCard(group, states.members, view.refresh),
         queuesCard(group, group.classes?.classes.length ?? 0, states.queues),
         group.consumeEnable && settingsCard(group),
       ];

@@ -8,6 +8,7 @@ import { table, type TableState } from "../../components/table";
 import { badge, muted, text, topicLink, unknown } from "../../components/values";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
+import { exclusionButton } from "./exclusion";
 import { filterOf } from "./filter";
 import { type Group, type GroupQueue, isRetryTopic, type Member, topicsOf } from "./group";
 import { t } from "./texts";
@@ -40,12 +41,14 @@ export function subscriptionsCard(group: Group, state: TableState): Child {
   );
 }
 
-function activityOf({ idle }: Member): Child {
+function activityOf({ idle, state }: Member): Child {
+  if (state === "silent" || state === "excluded") return badge(t[state], "warning");
   if (idle === null) return unknown();
   return idle ? badge(t.idle, "warning") : badge(t.active, "ok");
 }
 
-export function membersCard({ groupName, members = [] }: Group, state: TableState): HTMLElement {
+export function membersCard(group: Group, state: TableState, refresh: () => void): HTMLElement {
+  const { groupName, members = [] } = group;
   const library = ({ language, version }: Member) => excerpt([language, version].join(" ").trim());
   const protocol = ({ kind }: Member) => text(kind && PROTOCOLS[kind]);
   return card(
@@ -73,7 +76,11 @@ export function membersCard({ groupName, members = [] }: Group, state: TableStat
         {
           label: common.actions,
           actions: true,
-          cell: ({ clientId }) => clientId && runningInfoButton(groupName, clientId),
+          cell: (row) =>
+            row.clientId && [
+              runningInfoButton(groupName, row.clientId),
+              exclusionButton(groupName, row, refresh),
+            ],
         },
       ],
       empty: { icon: "client", title: t.noMembers, hint: t.noMembersHint },

@@ -1,0 +1,61 @@
+#include "broker/exclusions.h"
+
+#include "base/log.h"
+#include "broker/quota/tenant.h"
+#include "codec/remoting/exclusion_refusal.h"
+#include "meta/exclusions.h"
+#include "rpc/relay_pending.h"
+
+bool exclusions_name_client(void *broker, struct slice group, struct slice client_id)
+{
+    const struct broker *b = broker;
+    const struct group *found = groups_find(b->groups, group);
+    return found && exclusions_have(&found->config, client_id);
+}
+
+static bool is_sent_by(const struct broker *b, const struct call *call, struct slice client_id)
+{
+    if (call->client) return tenant_is_client(b, call, client_id);
+    const struct client *client = members_client_of(&b->members, rpc_conn_id(call->conn));
+    return client && slice_eq(slice_text(client->id), client_id);
+}
+
+err_t exclusions_check_reader(struct broker *b, const struct call *call, struct slice group)
+{
+    const struct group *found = groups_find(b->groups, group);
+    struct exclusion exclusion;
+    for (size_t at = 0; found && exclusions_next(&found->config, &at, &exclusion);) {
+        if (!is_sent_by(b, call, exclusion.client_id)) continue;
+        return err_new(ERR_NO_PERMISSION,
+                       EXCLUSION_REMARK_PREFIX "an administrator has taken this consumer out of "
+                                               "group %.*s; 'skylark admin group include' lets it "
+                                               "back",
+                       SLICE_ARG(group));
+    }
+    return NULL;
+}
+
+err_t exclusions_check_request(struct broker *b, const struct call *call)
+{
+    /* A proxy's clients share its notifications. */
+    if (!request_is_poll(call->code) || call->code == REQUEST_NOTIFICATION) return NULL;
+    return exclusions_check_reader(b, call, frame_get(call->frame, SLICE("consumerGroup")));
+}
+
+void exclusions_follow_group(struct broker *b, const struct group_config *before,
+                             const struct group_config *now)
+{
+    struct exclusion one;
+    for (size_t at = 0; exclusions_next(now, &at, &one);) {
+        if (exclusions_have(before, one.client_id)) continue;
+        log_info("member.excluded group=\"%.*s\" client=\"%.*s\"", SLICE_ARG(now->name),
+                 SLICE_ARG(one.client_id));
+    }
+    for (size_t at = 0; exclusions_next(before, &at, &one);) {
+        if (exclusions_have(now, one.client_id)) continue;
+        log_info("member.included group=\"%.*s\" client=\"%.*s\"", SLICE_ARG(now->name),
+                 SLICE_ARG(one.client_id));
+    }
+    struct member_group *members = members_consumers(&b->members, now->name);
+    if (members) members_review_exclusions(members);
+}
