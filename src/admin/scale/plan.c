@@ -96,6 +96,7 @@ static void count_classes(const struct scale *s, struct scale_topic *t)
             map_put(&sizes, id, count);
         }
         if (++*count > t->queues && is_limited_by_queues(t)) t->idle++;
+        if (t->mode == SCALE_POP && m->is_idle) t->idle++;
         if (*count > t->wanted) t->wanted = *count;
     }
     t->classes = sizes.count ? (int64_t)sizes.count : 1;
@@ -258,6 +259,12 @@ static void describe_limit(const struct scale *s, const struct scale_topic *t, s
         buf_put_text(out, "Its consumers send no heartbeats (as over HTTP), so are not counted. ");
     else if (!t->consumers)
         buf_put_text(out, "No consumer is connected, or has received over HTTP in the last 60 s. ");
+    if (t->mode == SCALE_POP && t->idle && t->lag) {
+        buf_printf(out,
+                   "%" PRId64 " of %" PRId64 " consumers are idle, so more would not help now.",
+                   t->idle, t->consumers);
+        return;
+    }
     if (t->mode == SCALE_POP) {
         buf_put_text(out, "Any number of consumers can help.");
         return;

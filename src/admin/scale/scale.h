@@ -41,6 +41,7 @@ struct scale_member {
     struct admin_broker via; /* a broker that it is connected to */
     struct slice class_id;   /* empty if the group has no subscription classes */
     enum scale_client kind;
+    bool is_idle; /* it pops, and holds no message */
     struct client_running info;
 };
 
@@ -97,7 +98,7 @@ struct scale_topic {
     bool may_be_ordered; /* for any group, so that more queues could reorder its messages */
     int64_t queues;
     int64_t consumers;
-    int64_t idle;    /* consumers without a queue */
+    int64_t idle;    /* consumers without a queue or, if they pop, without a message */
     int64_t classes; /* with consumers of this topic; at least 1 */
     int64_t wanted;  /* consumers to plan for, in the largest class */
     int64_t lag;

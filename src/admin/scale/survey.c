@@ -2,10 +2,12 @@
 #include "admin/scale/scale.h"
 
 #include "admin/refusals/survey.h"
+#include "admin/summary/listing.h"
 #include "admin/topic/logical.h"
 #include "admin/topic/topic.h"
 #include "base/config/properties_file.h"
 #include "codec/body/body_classes.h"
+#include "codec/body/body_guests.h"
 
 static void ask_brokers(struct job *j, const struct request *r, job_phase *next)
 {
@@ -304,6 +306,16 @@ static enum scale_client classify_client(const struct client_running *info)
     return CLIENT_ONLY_PULLS;
 }
 
+/* A proxy says so itself. A Java consumer that pops lists what it has not acknowledged. */
+static bool is_idle(struct job *j, const struct reply *r, const struct client_running *info)
+{
+    struct running_info of_proxy;
+    for (size_t i = 0; i < info->popped.count; i++)
+        if (info->popped.items[i].state.cached > 0) return false;
+    if (info->properties.count) return info->popped.count > 0;
+    return reply_peek(j, r, &running_info_bean, &of_proxy) && of_proxy.is_idle;
+}
+
 static void on_running_info(struct job *j)
 {
     struct scale *s = j->state;
@@ -319,6 +331,7 @@ static void on_running_info(struct job *j)
         }
         m->info = info;
         m->kind = classify_client(&info);
+        m->is_idle = is_idle(j, r, &info);
         for (size_t k = 0; k < info.subscriptions.count; k++)
             add_topic(j, info.subscriptions.items[k].topic);
     }

@@ -50,7 +50,11 @@ static bool keep(struct guests *g, const struct rpc_conn *conn, const struct gue
 {
     struct guest *guest = (struct guest *)guests_find(g, row->group, row->client_id);
     if (!guest || guest->conn != conn) return false;
-    const struct guest_row *old = &guest->row;
+    struct guest_row *old = &guest->row;
+    old->held = row->held;
+    old->held_ms = row->held_ms;
+    old->stalled_ms = row->stalled_ms;
+    old->is_idle = row->is_idle;
     guest->is_listed = old->version == row->version && old->simple == row->simple && slice_eq(old->address, row->address) &&
                        slice_eq(old->language, row->language) && slice_eq(old->subscription, row->subscription);
     return guest->is_listed;
@@ -66,7 +70,7 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
     guest->row = (struct guest_row){
         arena_copy(&guest->arena, row->address), arena_copy(&guest->arena, row->client_id), arena_copy(&guest->arena, row->group),
         arena_copy(&guest->arena, row->language), row->version,
-        row->simple, arena_copy(&guest->arena, row->subscription),
+        row->simple, arena_copy(&guest->arena, row->subscription), row->held, row->held_ms, row->stalled_ms, row->is_idle,
     };
     memory_count(MEMORY_TABLES, (int64_t)guest->arena.total);
     guest_free(map_put(&g->table, buf_slice(&key), guest));

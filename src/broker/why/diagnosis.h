@@ -32,6 +32,7 @@ struct finding {
     const char *text;
     struct slice consumer; /* the client id for its remedy; may be empty */
     bool warns;            /* although its cause is usually a notice */
+    bool is_all_in_flight; /* so further consumers would get nothing */
     bool follows_stop;     /* it is a consequence of a consumer that has stopped asking */
 };
 
@@ -245,6 +246,15 @@ void history_note_first_pop(struct diagnosis *diagnosis);
 
 /* Checks whether the consumers keep up with the topic. Call it after the other checks. */
 void pace_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic);
+
+/* Returns a sentence to append, about the gRPC consumer that has held a message longest and about
+ * the idle ones. It is "" unless the group has several, and one has held a message for 5 s. */
+const char *pace_describe_holders(const struct diagnosis *diagnosis);
+
+/* Checks for a gRPC consumer that finishes nothing, and holds most of the topic's lag or blocks an
+ * ordered queue. */
+void pace_check_holders(struct diagnosis *diagnosis, const struct examined_topic *topic,
+                        bool is_ordered);
 
 /* Returns a sentence to append, with the pull settings of the consumer on a connection, or "". */
 const char *pace_describe_settings(const struct diagnosis *diagnosis, uint64_t conn_id);

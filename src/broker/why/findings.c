@@ -151,6 +151,9 @@ static const char *choose_remedy(const struct diagnosis *diagnosis, const struct
     if (finding->follows_stop)
         return "A suspended consumer does not rebalance: first resume or restart the one that does "
                "not pull";
+    if (finding->is_all_in_flight)
+        return "The whole lag is in flight, so further consumers would get none of it. Make the "
+               "consumers faster, or let each take fewer messages at a time";
     if (cause == CAUSE_INCONSISTENT_SUBSCRIPTIONS && diagnosis->mixes_models)
         return "Give each message model its own group";
     if (cause == CAUSE_IN_FLIGHT && diagnosis->has_timeouts)

@@ -1,4 +1,4 @@
-/* Finds consumers that work, but too slowly for their backlog. */
+/* Finds consumers that work, but too slowly for their backlog, and those that hold it. */
 #include "broker/why/diagnosis.h"
 
 #include "base/clamped.h"
@@ -10,6 +10,57 @@ enum {
     BACKLOG_SECONDS = 30, /* A backlog that takes less time is not reported. */
     BACKLOG_MIN = 32,     /* One pull; rates over a minute say nothing about so few messages. */
 };
+
+/* A broker sees only the proxy's connection, so the proxies report what each gRPC consumer holds.
+ */
+struct holders {
+    const struct guest_row *longest, *most_stalled; /* NULL if none holds a message for long. */
+    size_t consumers, idle;
+};
+
+static struct holders find_holders(const struct diagnosis *diagnosis)
+{
+    struct holders found = {0};
+    const struct guest *guest;
+    for (size_t at = 0; (guest = guests_next(&diagnosis->broker->guests, diagnosis->group, &at));) {
+        const struct guest_row *row = &guest->row;
+        found.consumers++;
+        found.idle += row->is_idle;
+        if (row->held <= 0) continue;
+        if (!found.longest || row->held_ms > found.longest->held_ms) found.longest = row;
+        if (!found.most_stalled || row->stalled_ms > found.most_stalled->stalled_ms)
+            found.most_stalled = row;
+    }
+    return found;
+}
+
+const char *pace_describe_holders(const struct diagnosis *diagnosis)
+{
+    struct holders found = find_holders(diagnosis);
+    if (!found.longest || found.consumers < 2) return "";
+    return answer_format(diagnosis->answer,
+                         ". gRPC consumer %.*s holds %d of the group's messages, the oldest for "
+                         "%lld s; %zu of the %zu are idle",
+                         SLICE_ARG(answer_excerpt(found.longest->client_id)), found.longest->held,
+                         (long long)(found.longest->held_ms / SECOND_MS), found.idle,
+                         found.consumers);
+}
+
+void pace_check_holders(struct diagnosis *diagnosis, const struct examined_topic *topic,
+                        bool is_ordered)
+{
+    struct holders found = find_holders(diagnosis);
+    const struct guest_row *stuck = found.most_stalled;
+    if (!stuck || found.consumers < 2 || stuck->stalled_ms < DIAGNOSIS_STUCK_MS) return;
+    if (!is_ordered && 2LL * stuck->held < topic->lag - topic->postponed) return;
+    if (!findings_add(diagnosis, CAUSE_CONSUMER_STUCK, 1)) return;
+    findings_describe(diagnosis,
+                      "gRPC consumer %.*s holds %d of the group's messages and has finished none "
+                      "for %lld s; %zu of the %zu consumers are idle",
+                      SLICE_ARG(answer_excerpt(stuck->client_id)), stuck->held,
+                      (long long)(stuck->stalled_ms / SECOND_MS), found.idle, found.consumers);
+    findings_blame(diagnosis, stuck->client_id);
+}
 
 /* Pulls run ahead of the listener until the client's cache is full, so only it knows its rate. */
 static bool check_caches(struct diagnosis *diagnosis, const struct surveyed_topic *topic)
@@ -82,8 +133,11 @@ static bool check_acknowledgements(struct diagnosis *diagnosis, const struct exa
     if (!findings_add(diagnosis, CAUSE_TOO_SLOW, 1)) return true;
     findings_describe(diagnosis,
                       "the consumers are too slow for topic %.*s: they finish %.1f messages a "
-                      "second, so the %lld that wait take %.0f s",
-                      SLICE_ARG(diagnosis->topic), per_second, (long long)backlog, seconds);
+                      "second, so the %lld that wait take %.0f s%s",
+                      SLICE_ARG(diagnosis->topic), per_second, (long long)backlog, seconds,
+                      pace_describe_holders(diagnosis));
+    diagnosis->findings.items[diagnosis->findings.count - 1].is_all_in_flight =
+        topic->in_flight >= topic->lag;
     return true;
 }
 

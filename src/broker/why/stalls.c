@@ -175,6 +175,7 @@ static void check_in_flight(struct diagnosis *diagnosis, const struct examined_q
     bool is_old = first.popped_ms <= tasks_wall_ms(broker->tasks) - DIAGNOSIS_SLOW_MS;
     bool overdue = first.redeliveries || !diagnosis->scope.online || (is_held && is_old);
     diagnosis->order_waits |= overdue && queue->at.pops.ordered;
+    if (is_held && is_old) pace_check_holders(diagnosis, queue->topic, queue->at.pops.ordered);
     enum cause cause = overdue ? CAUSE_UNACKNOWLEDGED : CAUSE_IN_FLIGHT;
     if (!findings_add(diagnosis, cause, queue->at.in_flight)) return;
     const char *subject = diagnosis->only ? "the queue"
@@ -182,13 +183,14 @@ static void check_in_flight(struct diagnosis *diagnosis, const struct examined_q
                                                           SLICE_ARG(diagnosis->topic));
     findings_describe(diagnosis,
                       "%s has a lag of %lld, with %lld in flight (popped and not acknowledged). "
-                      "The %s of queue %d %s%s",
+                      "The %s of queue %d %s%s%s",
                       subject, (long long)(diagnosis->only ? queue->at.lag : queue->topic->lag),
                       (long long)(diagnosis->only ? queue->at.in_flight : queue->topic->in_flight),
                       findings_name_message(diagnosis, &queue->queue, first.queue_offset),
                       queue->queue.queue_id,
                       progress_describe_popped(broker, diagnosis->group, &first, diagnosis->answer),
-                      describe_later_pops(diagnosis, queue, &first));
+                      describe_later_pops(diagnosis, queue, &first),
+                      is_held ? pace_describe_holders(diagnosis) : "");
 }
 
 /* --- pulls: each check returns true if it explains the queue --- */

@@ -13,6 +13,10 @@ struct guest_row {
     int32_t version;
     bool simple;                        /* it is a SimpleConsumer */
     struct slice subscription;          /* the text of a subscription_set; may be empty */
+    int32_t held;                       /* messages that the proxy renews for it; 0 unless it has had one for 5 s */
+    int64_t held_ms;                    /* how long it has had the oldest */
+    int64_t stalled_ms;                 /* how much of that time has passed since it last finished one */
+    bool is_idle;                       /* it waits for messages, and holds none */
 };
 
 /* All consumers of one proxy that can be asked something. */
@@ -24,6 +28,7 @@ extern const struct bean guest_list_bean;
 /* Of a client's answer to 307 what a gRPC client tells. */
 struct running_info {
     struct slice stack;                 /* p NULL: none */
+    bool is_idle;                       /* ours: it waits for messages, and holds none */
 };
 extern const struct bean running_info_bean;
 

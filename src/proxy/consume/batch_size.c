@@ -61,3 +61,13 @@ void poll_note_room(struct proxy *proxy, struct client *client)
         if (poll->resume.armed) timer_start(proxy->tasks, &poll->resume, 0);
     }
 }
+
+bool poll_is_client_idle(const struct proxy *proxy, const struct client *client)
+{
+    if (client->held) return false;
+    if (client->leased && tasks_mono_ms(proxy->tasks) < client->leased_until_ms) return false;
+    LIST_EACH(&client->polls, node) {
+        if (LIST_OWNER(node, struct poll, in_client)->has_waited) return true;
+    }
+    return false;
+}

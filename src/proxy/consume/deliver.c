@@ -248,6 +248,13 @@ void delivery_give_back(const struct delivery *d)
     for (size_t i = 0; i < d->count; i++) consumption_give_back(d->request->proxy, &d->handles[i], true);
 }
 
+static void count_leased(struct client *c, const struct delivery *d)
+{
+    int64_t now = tasks_mono_ms(d->request->proxy->tasks), end_ms = clamped_plus(now, d->question->invisible_ms);
+    c->leased = (now < c->leased_until_ms ? c->leased : 0) + (int64_t)d->count;
+    if (end_ms > c->leased_until_ms) c->leased_until_ms = end_ms;
+}
+
 void delivery_send(const struct delivery *d)
 {
     struct request *r = d->request;
@@ -258,6 +265,7 @@ void delivery_send(const struct delivery *d)
         send_end(r);
         return;
     }
+    if (c && !d->question->auto_renew) count_leased(c, d);
     send_status(r, status_ok(r));
     for (size_t i = 0; i < d->count; i++) {
         struct v2_receive_message_response response = {.content_case = V2_RECEIVE_MESSAGE_RESPONSE_MESSAGE, .message = d->messages[i]};

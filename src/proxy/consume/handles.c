@@ -143,6 +143,7 @@ bool handles_are_spread(const struct proxy *p, const struct client *c) { return 
 static void note_unknown(struct request *r, const struct held_message *m)
 {
     struct client *c = clients_find(&r->proxy->clients, r->client_id);
+    if (c && c->leased) c->leased--;
     if (c && c->held_since_ms && m->handle.pop_ms > c->held_since_ms) c->spread_until_ms = tasks_mono_ms(r->proxy->tasks) + SPREAD_MS;
 }
 
@@ -207,6 +208,7 @@ static void note_finish(const struct held *h)
         if (earlier->delivered_ms > h->delivered_ms - SAME_DELIVERY_MS) break;
         finished.overtaken += !earlier->busy;
     }
+    h->client->finished_ms = now;
     prefetch_note_finish(&h->client->prefetch, &finished, now);
 }
 

@@ -51,6 +51,9 @@ struct client {
     int64_t held;                     /* how many those are */
     int64_t held_since_ms;            /* wall; handles_add() has seen all later deliveries of this proxy. 0: none yet */
     int64_t spread_until_ms;          /* mono; see handles_are_spread() */
+    int64_t finished_ms;              /* mono; when it last finished one of them. 0: never */
+    int64_t leased;                   /* about how many messages it holds that are not renewed for it */
+    int64_t leased_until_ms;          /* mono; the end of their invisible times */
     struct prefetch prefetch;
     struct presence presence;
     struct list polls;                /* its open receives, except lite ones (poll_state.h) */

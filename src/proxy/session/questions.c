@@ -9,12 +9,15 @@
 #include "codec/remoting/requests.h"
 #include "proxy/access/client_key.h"
 #include "proxy/consume/message_out.h"
+#include "proxy/consume/poll.h"
 #include "proxy/session/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { TELL_SOON_MS = 200, TELL_AGAIN_SCANS = 6, TELL_MS = 3000, ANSWER_MS = 9000 };
+/* While a consumer holds a message for so long, a proxy with no more than so many clients reports at every scan. */
+enum { LONG_HELD_MS = 5000, FREQUENT_CLIENTS_MAX = 2000 };
 
 /* One that waits for its client. */
 struct question {
@@ -56,7 +59,20 @@ static struct slice report_subscription(struct reported *reported, const struct 
     return text;
 }
 
-static void list_consumers(const struct proxy *p, struct arena *arena, struct guest_list *list)
+static bool is_holder(const struct proxy *p, const struct client *c) { return handles_oldest_ms(&p->handles, c) >= LONG_HELD_MS; }
+
+static void report_holdings(struct proxy *p, const struct client *c, struct guest_row *row)
+{
+    row->is_idle = poll_is_client_idle(p, c);
+    if (!is_holder(p, c) || handles_are_spread(p, c)) return;
+    int64_t since_finish_ms = tasks_mono_ms(p->tasks) - c->finished_ms;
+    row->held = (int32_t)c->held;
+    row->held_ms = handles_oldest_ms(&p->handles, c);
+    row->stalled_ms = c->finished_ms && since_finish_ms < row->held_ms ? since_finish_ms : row->held_ms;
+    p->questions.told_holders = true;
+}
+
+static void list_consumers(struct proxy *p, struct arena *arena, struct guest_list *list)
 {
     struct reported reported = {.seen = MAP_EMPTY};
     struct map_entry *e;
@@ -73,6 +89,7 @@ static void list_consumers(const struct proxy *p, struct arena *arena, struct gu
             .simple = c->type == V2_CLIENT_TYPE_SIMPLE_CONSUMER || c->type == V2_CLIENT_TYPE_LITE_SIMPLE_CONSUMER,
             .subscription = report_subscription(&reported, c),
         };
+        report_holdings(p, c, row);
     }
     map_done(&reported.seen);
 }
@@ -93,6 +110,7 @@ static void tell(void *ctx)
     struct buf text = BUF_EMPTY;
     struct map_entry *e;
     arena.limit = SIZE_MAX / 2;
+    q->told_holders = false;
     list_consumers(p, &arena, &list);
     bean_encode(&guest_list_bean, &list, JSON_STRICT, &text);
     bool any = list.rows.count || q->told_some;
@@ -111,9 +129,19 @@ void questions_changed(struct questions *q)
     if (!q->proxy->ending && !q->tell.armed) timer_start(q->proxy->tasks, &q->tell, TELL_SOON_MS);
 }
 
+static bool have_holdings_changed(const struct questions *q)
+{
+    const struct proxy *p = q->proxy;
+    struct map_entry *e;
+    if (p->clients.by_id.count > FREQUENT_CLIENTS_MAX) return false;
+    for (size_t at = 0; p->handles.by_key.count && (e = map_next(&p->clients.by_id, &at));)
+        if (is_holder(p, e->value)) return true;
+    return q->told_holders;
+}
+
 void questions_scan(struct questions *q)
 {
-    if (q->proxy->scans % TELL_AGAIN_SCANS == 0) questions_changed(q);
+    if (q->proxy->scans % TELL_AGAIN_SCANS == 0 || have_holdings_changed(q)) questions_changed(q);
 }
 
 /* --- questions --- */
@@ -158,9 +186,8 @@ static struct client *find_client(struct broker_peer *from, struct call *call, s
     return NULL;
 }
 
-static void answer_running(struct call *call, struct slice stack)
+static void answer_running(struct call *call, struct running_info info)
 {
-    struct running_info info = {stack};
     struct buf text = BUF_EMPTY;
     bean_encode(&running_info_bean, &info, JSON_STRICT, &text);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&text));
@@ -179,7 +206,7 @@ void questions_ask_stack(struct broker_peer *from, struct call *call)
     struct client *c = find_client(from, call, h.consumer_group, h.client_id);
     if (!c) return;
     if (!h.jstack_enable) {
-        answer_running(call, (struct slice){NULL, 0});
+        answer_running(call, (struct running_info){.is_idle = poll_is_client_idle(from->proxy, c)});
         return;
     }
     struct v2_print_thread_stack_trace_command print = {slice_text(keep(from, call, c, false)->nonce)};
@@ -226,7 +253,7 @@ void questions_ask_verify(struct broker_peer *from, struct call *call)
 
 static void answer_stack(struct question *w, const struct v2_status *status, struct slice stack)
 {
-    if (status && status->code == V2_CODE_OK) answer_running(w->call, stack);
+    if (status && status->code == V2_CODE_OK) answer_running(w->call, (struct running_info){stack});
     else if (status && status->code == V2_CODE_VERIFY_FIFO_MESSAGE_UNSUPPORTED) call_fail(w->call, err_new(ERR_NO_PERMISSION, "forbidden to verify message"));
     else call_fail(w->call, err_new(ERR_REFUSED, "verify message failed"));
 }

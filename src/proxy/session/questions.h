@@ -20,6 +20,7 @@ struct questions {
     uint64_t count;
     struct timer tell;               /* armed: brokers are to be told who can be asked */
     bool told_some;
+    bool told_holders;               /* the last report named consumers that have held messages for long */
 };
 
 void questions_init(struct questions *q, struct proxy *p);

@@ -202,6 +202,33 @@ TEST(grpc_push, a_small_batch_is_shared_by_the_waiting_consumers)
     grpc_world_stop(s.w);
 }
 
+TEST(grpc_push, the_limit_also_holds_for_receives_that_wait_at_one_broker)
+{
+    const char *const proxy[] = {"popWithNotifyThreshold=0", NULL};
+    struct scene s = {grpc_world_start(&(struct world_options){1, 1, proxy})};
+    world_topic(s.w, "T", 4, "");
+    struct consumer *c = join(&s, "a", 20, 5000);
+    send(s.w, 200);
+    run(&s, 200, 4000);
+    EXPECT_EQ(c->held, 32);
+    EXPECT(run(&s, 200, 60000) < 48000);
+    grpc_world_stop(s.w);
+}
+
+/* Its own acknowledgements go to other proxies too, so this one cannot count what it holds. */
+TEST(grpc_push, a_client_whose_calls_are_spread_over_proxies_has_no_limit)
+{
+    struct grpc_world *w = start(false);
+    tell_settings(w, "c");
+    tell_settings(w, "elsewhere");
+    send(w, 100);
+    EXPECT_EQ(receive(w, "c").count, 32);
+    sim_run_for(w->sim, 100);
+    EXPECT_EQ(world_ack(w, "c", "g", receive(w, "elsewhere").messages[0]), V2_CODE_OK);
+    EXPECT_EQ(receive(w, "c").count, 32);
+    grpc_world_stop(w);
+}
+
 /* --- a consumer that is gone --- */
 
 static void expect_messages_return(bool is_ordered)

@@ -1,9 +1,23 @@
 /* A SimpleConsumer with several topics, which it asks for one at a time as the SDKs do. */
 #include "flow/grpc/grpc_world.h"
 
+#include <stdio.h>
+
 enum { WAIT_S = 20, WAIT_MS = WAIT_S * 1000, SOON_MS = 500, TOPICS = 3 };
 
 static const char *const topics[TOPICS] = {"A", "B", "C"};
+
+static void tell_settings(struct grpc_world *w, const char *client, int32_t type,
+                          struct v2_subscription_entry *entries, size_t count)
+{
+    struct v2_subscription subscription = {.group = world_name(w, "g"),
+                                           .subscriptions = {entries, count}};
+    struct v2_settings settings = {.has_client_type = true,
+                                   .client_type = type,
+                                   .pub_sub_case = V2_SETTINGS_SUBSCRIPTION,
+                                   .subscription = &subscription};
+    EXPECT(world_command(w, world_settings(w, client, &settings), WORLD_WAIT_MS));
+}
 
 static void subscribe(struct grpc_world *w, const char *client, int32_t type, const char *tags)
 {
@@ -11,13 +25,7 @@ static void subscribe(struct grpc_world *w, const char *client, int32_t type, co
     struct v2_subscription_entry entries[TOPICS];
     for (size_t i = 0; i < TOPICS; i++)
         entries[i] = (struct v2_subscription_entry){world_name(w, topics[i]), &filter};
-    struct v2_subscription subscription = {.group = world_name(w, "g"),
-                                           .subscriptions = {entries, TOPICS}};
-    struct v2_settings settings = {.has_client_type = true,
-                                   .client_type = type,
-                                   .pub_sub_case = V2_SETTINGS_SUBSCRIPTION,
-                                   .subscription = &subscription};
-    EXPECT(world_command(w, world_settings(w, client, &settings), WORLD_WAIT_MS));
+    tell_settings(w, client, type, entries, TOPICS);
 }
 
 static struct grpc_world *start(int brokers, const char *group_json, const char *tags)
@@ -57,6 +65,7 @@ static bool has_ended(struct grpc_client_call *call, int64_t limit_ms)
 static int count_calls(struct grpc_world *w, int count, const char *tags)
 {
     int calls = 0;
+    world_run_alive(w, "c", "g", 1);
     for (int64_t end_ms = sim_now_ms(w->sim) + 3 * WAIT_MS; sim_now_ms(w->sim) < end_ms; calls++)
         EXPECT_EQ(world_received(w, begin(w, "c", topics[calls % count], tags), 30000).count, 0);
     return calls;
@@ -71,7 +80,7 @@ static void expect_prompt_delivery(int brokers)
         EXPECT(!has_ended(call, i % 4 * 1000 + 100));
         send(w, topics[i * i % 7 % TOPICS], "t");
         int64_t sent_ms = sim_now_ms(w->sim);
-        while (!world_received(w, call, 30000).count)
+        while (!world_received(w, call, SOON_MS).count && sim_now_ms(w->sim) - sent_ms < SOON_MS)
             call = begin(w, "c", topics[turn++ % TOPICS], "*");
         EXPECT(sim_now_ms(w->sim) - sent_ms < SOON_MS);
     }
@@ -91,9 +100,10 @@ TEST(grpc_topics, a_backlog_is_not_held_up_by_quiet_topics)
     for (int i = 0; i < 200; i++)
         send(w, "B", "t");
     int64_t start_ms = sim_now_ms(w->sim);
-    for (int turn = 0; received < 200; turn++)
+    for (int turn = 0; received < 200; turn++) {
         received += world_received(w, begin(w, "c", topics[turn % TOPICS], "*"), 30000).count;
-    EXPECT(sim_now_ms(w->sim) - start_ms < 1000);
+        EXPECT(sim_now_ms(w->sim) - start_ms < 1000);
+    }
     grpc_world_stop(w);
 }
 
@@ -179,6 +189,25 @@ TEST(grpc_topics, a_push_consumers_receive_does_not_end_for_another_topic)
     send(w, "B", "t");
     EXPECT(!has_ended(begin(w, "push", "A", "*"), WAIT_MS - 1000));
     grpc_world_stop(w);
+}
+
+TEST(grpc_topics, up_to_256_topics_are_watched)
+{
+    enum { MOST = 256 };
+    for (size_t count = MOST; count <= MOST + 1; count++) {
+        struct grpc_world *w = start(1, NULL, "*");
+        struct v2_subscription_entry entries[MOST + 1];
+        for (size_t i = 0; i < count; i++) {
+            char missing[32];
+            snprintf(missing, sizeof missing, "Missing%zu", i);
+            entries[i] =
+                (struct v2_subscription_entry){world_name(w, i < TOPICS ? topics[i] : missing)};
+        }
+        tell_settings(w, "c", V2_CLIENT_TYPE_SIMPLE_CONSUMER, entries, count);
+        send(w, "B", "t");
+        EXPECT_EQ(has_ended(begin(w, "c", "A", "*"), SOON_MS), count == MOST);
+        grpc_world_stop(w);
+    }
 }
 
 TEST(grpc_topics, a_client_may_terminate_while_it_waits)

@@ -148,6 +148,60 @@ TEST(outcomes, renewals_are_no_failures)
     team_stop(t);
 }
 
+static struct world_received receive_renewed(struct team *t, const char *client)
+{
+    struct v2_receive_message_request request = world_receive_request(t->world, "G", "T");
+    request.auto_renew = true;
+    return world_receive(t->world, client, &request);
+}
+
+static void await_messages(struct team *t, const char *client)
+{
+    struct v2_receive_message_request request = world_receive_request(t->world, "G", "T");
+    request.long_polling_timeout->seconds = 20;
+    world_consumer(t->world, client, "G", "T");
+    world_begin(t->world, client, "ReceiveMessage", "30S", &v2_receive_message_request_pb,
+                &request);
+}
+
+TEST(outcomes, the_grpc_consumer_that_holds_the_lag_is_named_and_the_idle_ones_are_counted)
+{
+    struct team *t = start_receiving(20);
+    struct world_received held = receive_renewed(t, "*");
+    world_run_alive(t->world, "*", "G", 2000);
+    await_messages(t, "second");
+    await_messages(t, "third");
+    world_run_alive(t->world, "*", "G", 10000);
+    kit_expect_causes(t, "unacknowledged_messages");
+    team_expect(t, "gRPC consumer * holds 20 of the group's messages, the oldest for");
+    team_expect(t, "2 of the 3 are idle");
+    team_admin(t, "group scale G --seconds 0", ADMIN_FINE, "T pop 1 3 2 - 20");
+    team_expect(t, "2 of 3 consumers are idle, so more would not help now");
+    world_run_alive(t->world, "*", "G", 10000);
+    team_admin(t, "why group G", ADMIN_FINE, "has finished none for");
+    team_expect(t, "skylark admin group exclude G '*'");
+    acknowledge(t, held, V2_CODE_OK);
+    kit_expect_causes(t, "");
+    team_stop(t);
+}
+
+TEST(outcomes, more_consumers_are_not_advised_for_a_lag_that_is_in_flight)
+{
+    struct team *t = start_receiving(96);
+    struct v2_receive_message_request request = world_receive_request(t->world, "G", "T");
+    request.invisible_duration->seconds = 3600;
+    struct world_received first = world_receive(t->world, "*", &request);
+    world_receive(t->world, "*", &request);
+    world_receive(t->world, "*", &request);
+    for (size_t i = 0; i < first.count; i++) {
+        EXPECT_EQ(world_ack(t->world, "*", "G", first.messages[i]), V2_CODE_OK);
+        wait_seconds(t, 1);
+    }
+    team_admin(t, "why group G", ADMIN_FINE, "further consumers would get none of it");
+    EXPECT(!strstr(t->output, "dd consumers"));
+    team_stop(t);
+}
+
 TEST(outcomes, a_late_acknowledgement_is_told_from_none)
 {
     struct team *t = start_receiving(4);
