@@ -76,6 +76,7 @@ room(broker
     classes/arrivals.c
     classes/class_file.c
     classes/class_offsets.c
+    classes/copies.c
     classes/drop_preview.c
     classes/handover.c
     classes/heir.c
@@ -90,7 +91,14 @@ room(broker
     classes/peer_start.c
     classes/report.c
     classes/resolve.c
+    classes/resume.c
     classes/retries.c
+    classes/share/placement.c
+    classes/share/queues.c
+    classes/share/read.c
+    classes/share/rules.c
+    classes/share/turns.c
+    classes/share/variants.c
     classes/skips.c
     classes/stranded.c
     classes/subscribers.c
@@ -424,6 +432,7 @@ room(broker
     why/cause.c
     why/consumer_settings.c
     why/diagnosis.c
+    why/differences.c
     why/duplicates.c
     why/expiry.c
     why/failures.c
@@ -449,6 +458,7 @@ room(broker
     why/survey.c
     why/verdict.c
   TESTS
+    classes/share/rules_test.c
     dedup/table_test.c
     definitions/cipher_test.c
     disk/send_pacer_test.c

@@ -1,6 +1,6 @@
 #include "broker/broker.h"
 
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/dedup/dedup.h"
 #include "broker/dedup/index.h"
 #include "broker/definitions/definitions.h"
@@ -117,7 +117,7 @@ static void on_view_changed(void *ctx, struct member_group *g)
 
 static int32_t mode_of_group(void *ctx, struct slice group)
 {
-    return (int32_t)classes_mode(ctx, group);
+    return share_is_active(ctx, group) ? CONSISTENCY_SHARE : (int32_t)classes_mode(ctx, group);
 }
 
 static void hold_waiting(void *ctx)

@@ -81,6 +81,8 @@ static void render(const char *text, const struct plan *plan, const char *host, 
             buf_put_text(out, host);
         else if (skip(&text, "@HOSTS@"))
             host_list_join(&plan->hosts, "", ' ', out);
+        else if (skip(&text, "@CONSISTENCY@\n"))
+            buf_put_text(out, plan->has_default_mode ? "" : "subscriptionConsistency=isolate\n");
         else if (skip(&text, "@NAME_SERVERS@"))
             host_list_join(&plan->hosts, ":9876", ';', out);
         else if (skip(&text, "@ETCD_ENDPOINTS@"))

@@ -116,6 +116,7 @@ err_t plan_create(struct plan *plan, const struct plan_request *request)
         return err_new(ERR_USAGE, "--take-in must name one of the hosts");
     plan->hosts = plan->founders = request->hosts;
     plan->source = request->source;
+    plan->has_default_mode = true;
     plan->revision = 1;
     for (size_t i = 0; i < PLAN_TOKENS; i++) {
         uint8_t bytes[PLAN_TOKEN_BYTES / 2];
@@ -197,6 +198,7 @@ static void encode_hosts(const char *key, const struct host_list *list, struct b
 void plan_encode(const struct plan *plan, struct buf *out)
 {
     buf_printf(out, "# The state of `skylark cluster init`.\nrevision=%d\n", plan->revision);
+    if (plan->has_default_mode) buf_put_text(out, "consistency=default\n");
     encode_hosts("host", &plan->hosts, out);
     encode_hosts("founder", &plan->founders, out);
     encode_hosts("retired", &plan->retired, out);
@@ -225,6 +227,10 @@ static err_t decode_entry(void *ctx, struct slice key, struct slice value, int l
     if (slice_eq(key, SLICE("founder"))) return host_list_add(&plan->founders, value);
     if (slice_eq(key, SLICE("retired"))) return host_list_add(&plan->retired, value);
     if (slice_eq(key, SLICE("source"))) return host_list_add(&plan->source, value);
+    if (slice_eq(key, SLICE("consistency")) && slice_eq(value, SLICE("default"))) {
+        plan->has_default_mode = true;
+        return NULL;
+    }
     if (slice_eq(key, SLICE("revision")) && slice_to_i32(value, &plan->revision)) return NULL;
     for (size_t i = 0; i < PLAN_TOKENS; i++) {
         if (slice_eq(key, slice_text(token_keys[i]))) return decode_token(value, plan->tokens[i]);

@@ -26,7 +26,8 @@ struct plan {
     struct host_list retired;
     struct host_list source; /* This is the host whose data is taken in, if there is one. */
     char tokens[PLAN_TOKENS][PLAN_TOKEN_BYTES];
-    int32_t revision; /* With this, a host recognizes an outdated copy of its directory. */
+    bool has_default_mode; /* The clusters of version 0.4.0 have mode isolate, and keep it. */
+    int32_t revision;      /* With this, a host recognizes an outdated copy of its directory. */
 };
 
 /* What the command line asks for. */

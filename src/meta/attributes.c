@@ -50,7 +50,7 @@ static const struct rule group_rules[] = {
     {"lite.sub.reset.offset.unsubscribe", true, TRUTH, NULL, 0, 0, UNIT_NONE},
     {"lite.sub.wildcard", true, TEXT, NULL, 0, 0, UNIT_NONE},
     {"priority.factor", true, NUMBER, NULL, 0, 100, UNIT_NONE},
-    {"subscription.consistency", true, ONE_OF, "warn, reject, isolate", 0, 0, UNIT_NONE},
+    {"subscription.consistency", true, ONE_OF, "warn, reject, isolate, share", 0, 0, UNIT_NONE},
     {"subscription.heir", true, ONE_OF, "oldest, none", 0, 0, UNIT_NONE},
 };
 

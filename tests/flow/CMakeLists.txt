@@ -46,6 +46,7 @@ flow_program(flow_test
     consuming/classes_kit.c
     consuming/classes_pop_flow.c
     consuming/consistency_flow.c
+    consuming/sharing_flow.c
     operations/stats_flow.c
     operations/summary_flow.c
     operations/large_tables_flow.c

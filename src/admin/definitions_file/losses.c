@@ -60,8 +60,8 @@ static void compare_groups(struct item_losses *l, const struct file_change *c)
     if (decl_has_word(c->before, "consistency", "isolate") &&
         !decl_has_word(c->after, "consistency", "isolate"))
         report_once(l, "setting",
-                    SLICE("mode isolate, as soon as no subscription class needs it; consumers "
-                          "that subscribe differently then skip messages"));
+                    SLICE("mode isolate, as soon as no subscription class needs it; a message "
+                          "then reaches at most one of the group's subscriptions"));
     if (removes_heir(c, job_arena(l->job)))
         report_once(l, "setting",
                     SLICE("its heir, so the messages of a subscription class without consumers "

@@ -22,7 +22,7 @@ static const struct decl_field topic_fields[] = {
 
 static const struct decl_field group_fields[] = {
     {"consistency", VALUE_CHOICE, .attribute = CONSISTENCY_ATTRIBUTE,
-     .choices = "warn, reject, isolate"},
+     .choices = "warn, reject, isolate, share"},
     {"allocation", VALUE_CHOICE, .attribute = ALLOCATION_ATTRIBUTE, .choices = "sticky, client"},
     {"consumeEnable", VALUE_FLAG, "true"},
     {"consumeFromMinEnable", VALUE_FLAG, "true"},

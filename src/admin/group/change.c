@@ -89,7 +89,7 @@ struct attribute_option {
 };
 
 static const struct attribute_option attribute_options[] = {
-    {"consistency", CONSISTENCY_ATTRIBUTE, "warn|reject|isolate|default", "default"},
+    {"consistency", CONSISTENCY_ATTRIBUTE, "warn|reject|isolate|share|default", "default"},
     {"heir", HEIR_ATTRIBUTE, "oldest|none", "none"},
     {"allocation", ALLOCATION_ATTRIBUTE, "sticky|client", "client"},
 };
@@ -277,7 +277,7 @@ static const struct param create_params[] = {
     {"cluster", NULL, PARAM_VALUE, "CLUSTER",
      "Only the masters of this cluster (default: all masters)."},
     {"consistency", NULL, PARAM_VALUE, "MODE",
-     "If members subscribe differently: warn, reject, isolate, or default (as the broker's "
+     "If members subscribe differently: share, isolate, warn, reject, or default (as the broker's "
      "subscriptionConsistency)."},
     {"heir", NULL, PARAM_VALUE, "oldest|none",
      "In mode isolate: which subscription class gets the messages of one without consumers."},
@@ -478,7 +478,7 @@ static const struct param mode_params[] = {
 };
 
 #define API_GROUP_SETTINGS                                                                         \
-    API_GROUP, API_CLUSTER, {"consistency", .choices = "warn|reject|isolate|default"},             \
+    API_GROUP, API_CLUSTER, {"consistency", .choices = "warn|reject|isolate|share|default"},             \
         {"heir", .choices = "oldest|none"},                                                        \
         {"allocation", .choices = "sticky|client"}, {"consumeEnable", API_BOOLEAN},                \
         {"consumeFromMinEnable", API_BOOLEAN}, {"consumeBroadcastEnable", API_BOOLEAN},            \

@@ -23,6 +23,7 @@ struct merged_group {
     struct slice other_mode;    /* empty unless some broker has another mode */
     struct slice other_address; /* of that broker */
     BEAN_LIST(struct merged_class) classes;
+    bool shares; /* The classes are those of mode share. */
 };
 
 static struct merged_class *find_class(const struct merged_group *g, struct slice id)
@@ -62,6 +63,8 @@ static void merge_class(struct job *j, const struct reply *r, const struct class
     all->lag += one->lag;
     all->lacks_heir |= one->lacks_heir;
     if (!all->heirs.count) all->heirs = one->heirs;
+    if (one->variants.count > all->variants.count) all->variants = one->variants;
+    g->shares |= one->variants.count > 0;
     if (one->empty_ms < all->empty_ms) all->empty_ms = one->empty_ms;
     if (one->expires_in_ms >= 0 &&
         (all->expires_in_ms < 0 || one->expires_in_ms < all->expires_in_ms))
@@ -173,6 +176,29 @@ static void put_details(struct job *j, const struct merged_group *g)
     table_sort(members, 2);
 }
 
+static void put_variants(struct job *j, const struct merged_group *g)
+{
+    static const struct column columns[] = {
+        {"classId", CELL_TEXT}, {"variant", CELL_NUMBER},     {"members", CELL_NUMBER},
+        {"topic", CELL_TEXT},   {"subExpression", CELL_TEXT},
+    };
+    struct table *t = NULL;
+    for (size_t i = 0; i < g->classes.count; i++) {
+        const struct class_report *c = &g->classes.items[i].report;
+        for (size_t k = 0; c->variants.count > 1 && k < c->variants.count; k++) {
+            const struct class_variant *variant = &c->variants.items[k];
+            if (!t) t = OUTCOME_TABLE(&j->outcome, "variants", columns);
+            for (size_t n = 0; n < variant->filters.count; n++) {
+                row_text(t, c->id);
+                row_number(t, (int64_t)k + 1);
+                row_number(t, variant->consumers);
+                row_text(t, variant->filters.items[n].topic);
+                row_text(t, variant->filters.items[n].expression);
+            }
+        }
+    }
+}
+
 static struct slice advise(struct job *j, const struct merged_group *g,
                            const struct class_report *c)
 {
@@ -218,9 +244,12 @@ static void put_warnings(struct job *j, const struct merged_group *g)
             t, job_text(j, "warning: class %.*s has no members and a lag of %" PRId64 "%.*s; %.*s",
                         SLICE_ARG(c->id), c->lag, SLICE_ARG(note), SLICE_ARG(advice)));
     }
-    if (g->classes.count && !g->other_mode.n && !slice_eq(g->first.consistency, SLICE("isolate")))
-        row_text(t, SLICE("warning: the group stays in mode isolate until at most one class has "
-                          "consumers, and the others have no messages left"));
+    const char *mode = g->shares ? "share" : "isolate";
+    if (g->classes.count && !g->other_mode.n && !slice_eq(g->first.consistency, slice_text(mode)))
+        row_text(t, job_text(j,
+                             "warning: the group stays in mode %s until at most one class has "
+                             "consumers, and the others have no messages left",
+                             mode));
 }
 
 static void on_reports_to_show(struct job *j)
@@ -233,6 +262,7 @@ static void on_reports_to_show(struct job *j)
     put_classes(j, &g);
     put_heirs(j, &g);
     put_details(j, &g);
+    put_variants(j, &g);
     put_warnings(j, &g);
     job_end(j);
 }
@@ -449,16 +479,19 @@ const struct command group_class_commands[] = {
      .params = show_params,
      .start = show_classes,
      .summary = "Show a group's subscription classes with their members and lag.",
-     .help = "Show a consumer group's consistency mode and its subscription classes. In mode\n"
-             "\"isolate\", members with the same topics and expressions form a class, which\n"
-             "has its own offsets and retries. The other modes have no classes. A class\n"
-             "without members keeps its offsets until it expires or is dropped.\n\n"
-             "Example:\n"
-             "  skylark admin group classes billing\n",
+     .help =
+         "Show a consumer group's consistency mode and its subscription classes. A class\n"
+         "has its own offsets and retries, and keeps them without members until it expires\n"
+         "or is dropped. In mode \"isolate\", each subscription is a class. In mode \"share\",\n"
+         "a group has classes only while its members differ, and subscriptions that\n"
+         "overlap are variants of one class.\n\n"
+         "Example:\n"
+         "  skylark admin group classes billing\n",
      .result =
          "message? consistency setForGroup:bool maxClasses:int warnings:texts classes:[classId! "
          "members:int lag:int emptySeconds:int expiresInSeconds:int] members:[classId clientId!] "
-         "subscriptions:[classId topic! expressionType subExpression] heirs:[classId! heirId!]?",
+         "subscriptions:[classId topic! expressionType subExpression] heirs:[classId! heirId!]? "
+         "variants:[classId variant:int members:int topic! subExpression]?",
      .routes =
          API_ROUTES({"GET", "/groups/{group}/classes", "listClasses", API_PARAMS(API_GROUP)})},
     {.name = "group drop-class",

@@ -58,7 +58,7 @@ static void add_classes(struct job *j, const struct group_config *now,
         loss_add(j, "setting", now->name,
                  job_text(j,
                           "group %.*s loses its mode isolate as soon as no subscription class "
-                          "needs it; consumers that subscribe differently can then skip messages",
+                          "needs it; a message then reaches at most one of its subscriptions",
                           SLICE_ARG(now->name)));
     if (!ends_attribute(now, wanted, SLICE(HEIR_ATTRIBUTE), SLICE("oldest"))) return;
     loss_add_change(j, (struct loss_change){.class_group = now->name, .removes_heir = true});

@@ -86,7 +86,7 @@ enum { IGNORED_ROWS = sizeof ignored_rows / sizeof *ignored_rows };
 static const char *const flush_names[] = {"ASYNC_FLUSH", "SYNC_FLUSH", NULL};
 static const char *const role_names[] = {"ASYNC_MASTER", "SYNC_MASTER", "SLAVE", NULL};
 
-static const char *const consistency_names[] = {"warn", "reject", "isolate", NULL};
+static const char *const consistency_names[] = {"warn", "reject", "isolate", "share", NULL};
 static const char *const tls_names[] = {"disabled", "permissive", "enforcing", NULL};
 
 static const char *const exporter_names[] = {"DISABLE", "OTLP_GRPC", "PROM", "LOG", NULL};

@@ -1,6 +1,7 @@
 /* config/subscriptionClasses.json. Each write takes a snapshot of the table, waits until the
  * consumer offsets of that moment are on disk, and then writes the snapshot (invariant SC2). */
 #include "broker/classes/classes_state.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 #include "broker/replicated/replicated.h"
 
@@ -14,9 +15,14 @@ enum {
     HOLD_STEP_MS = 5,
 };
 
+struct stored_variant {
+    bool reads_no_retries;
+    BEAN_LIST(struct class_filter) filters;
+};
+
 struct stored_class {
     int64_t created_generation, created_ms, generation;
-    bool awaits_peers, gone, keeps_heir, merged, pops, retired;
+    bool awaits_peers, gone, is_ordered, keeps_heir, merged, pops, retired;
     BEAN_LIST(struct slice) hosts, lacking_peers, predecessors;
     int64_t seen_ms;
     int32_t slot;
@@ -25,13 +31,14 @@ struct stored_class {
     BEAN_LIST(struct class_filter) filters;
     BEAN_LIST(struct slice) successors;
     struct slice token;
+    BEAN_LIST(struct stored_variant) variants;
 };
 
 struct stored_group {
     BEAN_LIST(struct stored_class) classes;
     BEAN_LIST(struct pair) clients; /* client id -> class id */
     struct slice name;
-    bool was_split;
+    bool shares, was_split;
 };
 
 struct stored_table {
@@ -43,6 +50,12 @@ struct stored_table {
         wire, offsetof(struct kind, member), &bean_##type, more, false                             \
     }
 
+static const struct bean_field variant_rows[] = {
+    ROW(stored_variant, reads_no_retries, "readsNoRetries", bool, NULL),
+    ROW(stored_variant, filters, "subscriptions", list, &class_filter_bean),
+};
+static const struct bean variant_bean = BEAN(struct stored_variant, variant_rows, NULL);
+
 static const struct bean_field class_rows[] = {
     ROW(stored_class, awaits_peers, "awaitsPeers", bool, NULL),
     ROW(stored_class, created_generation, "createdGeneration", i64, NULL),
@@ -53,6 +66,7 @@ static const struct bean_field class_rows[] = {
     ROW(stored_class, keeps_heir, "keepsHeir", bool, NULL),
     ROW(stored_class, lacking_peers, "lackingPeers", texts, NULL),
     ROW(stored_class, merged, "merged", bool, NULL),
+    ROW(stored_class, is_ordered, "ordered", bool, NULL),
     ROW(stored_class, pops, "pops", bool, NULL),
     ROW(stored_class, predecessors, "predecessors", texts, NULL),
     ROW(stored_class, retired, "retired", bool, NULL),
@@ -63,6 +77,7 @@ static const struct bean_field class_rows[] = {
     ROW(stored_class, filters, "subscriptions", list, &class_filter_bean),
     ROW(stored_class, successors, "successors", texts, NULL),
     ROW(stored_class, token, "token", text, NULL),
+    ROW(stored_class, variants, "variants", list, &variant_bean),
 };
 static const struct bean class_bean = BEAN(struct stored_class, class_rows, NULL);
 
@@ -70,6 +85,7 @@ static const struct bean_field group_rows[] = {
     ROW(stored_group, classes, "classes", list, &class_bean),
     ROW(stored_group, clients, "clients", pairs, NULL),
     ROW(stored_group, name, "group", text, NULL),
+    ROW(stored_group, shares, "shares", bool, NULL),
     ROW(stored_group, was_split, "wasSplit", bool, NULL),
 };
 static const struct bean group_bean = BEAN(struct stored_group, group_rows, NULL);
@@ -95,6 +111,18 @@ static struct slice *list_names(const struct map *names, struct arena *arena)
     return items;
 }
 
+static struct stored_variant *describe_variants(const struct subscription_class *class,
+                                                struct arena *arena)
+{
+    struct stored_variant *items = arena_take(arena, (class->variant_count + 1) * sizeof *items);
+    for (size_t i = 0; i < class->variant_count; i++) {
+        const struct variant *variant = &class->variants[i];
+        items[i] = (struct stored_variant){variant->reads_no_retries,
+                                           {variant->set->filters, variant->set->count}};
+    }
+    return items;
+}
+
 static struct stored_class describe_class(const struct subscription_class *class,
                                           struct arena *arena)
 {
@@ -105,6 +133,7 @@ static struct stored_class describe_class(const struct subscription_class *class
         .generation = class->generation,
         .gone = class->gone,
         .hosts = {list_names(&class->hosts, arena), class->hosts.count},
+        .is_ordered = class->is_ordered,
         .keeps_heir = class->keeps_heir,
         .lacking_peers = {list_names(&class->lacking_peers, arena), class->lacking_peers.count},
         .merged = class->merged,
@@ -116,6 +145,7 @@ static struct stored_class describe_class(const struct subscription_class *class
         .stored_as = class_stored_as(class),
         .filters = {class->set->filters, class->set->count},
         .token = token_text(class->token, arena),
+        .variants = {describe_variants(class, arena), class->variant_count},
     };
     out.successors.items = arena_take(arena, (class->successor_count + 1) * sizeof(struct slice));
     for (size_t i = 0; i < class->successor_count; i++) {
@@ -153,7 +183,8 @@ static void encode_table(const struct classes *table, struct buf *out)
         const struct class_group *group = entry->value;
         if (!group->count) continue;
         struct stored_group *row = &stored.groups.items[stored.groups.count++];
-        *row = (struct stored_group){.name = entry->key, .was_split = group->was_split};
+        *row = (struct stored_group){
+            .name = entry->key, .shares = group->shares, .was_split = group->was_split};
         describe_clients(group, &arena, row);
         row->classes.items = arena_take(&arena, group->count * sizeof(struct stored_class));
         for (size_t i = 0; i < group->count; i++) {
@@ -188,6 +219,24 @@ static bool is_valid(const struct class_group *group, const struct stored_class 
            !class_by_own_name(group->table->broker, row->stored_as);
 }
 
+static err_t load_variants(struct subscription_class *class, const struct stored_class *row)
+{
+    for (size_t i = 0; i < row->variants.count; i++) {
+        const struct stored_variant *stored = &row->variants.items[i];
+        struct subscription_set *set = NULL;
+        err_t e = subscription_set_new(stored->filters.items, stored->filters.count, &set);
+        if (e) return e;
+        struct variant *variant = variants_find(class, set->id) ? NULL : variants_add(class, set);
+        free(set);
+        if (!variant) {
+            return err_new(ERR_BODY, "group \"%s\" has repeated or too many subscriptions",
+                           class->group->name);
+        }
+        variant->reads_no_retries = stored->reads_no_retries;
+    }
+    return NULL;
+}
+
 static err_t load_class(struct class_group *group, const struct stored_class *row)
 {
     int64_t now_ms = tasks_wall_ms(group->table->broker->tasks);
@@ -207,6 +256,7 @@ static err_t load_class(struct class_group *group, const struct stored_class *ro
     if (class->created_ms < 0) class->created_ms = 0;
     class->awaits_peers = row->awaits_peers;
     class->gone = row->gone;
+    class->is_ordered = row->is_ordered;
     class->merged = row->merged;
     class->pops = row->pops;
     class->retired = row->retired;
@@ -222,7 +272,7 @@ static err_t load_class(struct class_group *group, const struct stored_class *ro
     if (!class->gone) class->seen_ms = now_ms + CLASS_RECONNECT_MS;
     if (class->generation > group->generation) group->generation = class->generation;
     if (!class->merged) group->isolated = true;
-    return NULL;
+    return group->shares ? load_variants(class, row) : NULL;
 }
 
 static void load_successors(struct subscription_class *class, const struct stored_class *row)
@@ -262,6 +312,7 @@ static err_t load_group(struct classes *table, const struct stored_group *row)
     }
     struct class_group *group = class_group_ensure(table, row->name);
     err_t e = NULL;
+    group->shares = row->shares;
     group->was_split = row->was_split;
     for (size_t i = 0; i < row->clients.count; i++) {
         const struct pair *client = &row->clients.items[i];

@@ -21,11 +21,11 @@ struct classes;
 /* --- the mode --- */
 
 /* Returns the group's own mode, or else the broker's subscriptionConsistency; but isolate while it
- * still has classes. A slave has none, and returns warn in place of isolate. */
+ * has classes, also those of mode share. A slave has none, and returns warn for these two modes. */
 enum subscription_consistency classes_mode(const struct broker *b, struct slice group);
 
-/* Returns whether the group has mode isolate on the master. */
-bool classes_is_isolated(const struct broker *b, struct slice group);
+/* Returns whether the group has mode isolate, or classes, on the master. */
+bool classes_is_isolated(struct broker *b, struct slice group);
 
 /* Returns whether the topic is %RETRY%group, and this is one of its classes that pops. Until that
  * has an offset there, the topic holds only the retries of other classes. */
@@ -203,6 +203,9 @@ bool classes_was_dropped(const struct broker *b, struct slice name);
 bool classes_next_name(const struct broker *b, struct slice group, struct slice topic, size_t *at,
                        struct slice *out_stored_as);
 
+/* Returns false for a gone class of mode share, while the group goes on without it. */
+bool classes_adds_to_lag(const struct broker *b, struct slice stored_as);
+
 /* Returns the storage name of the class that is furthest behind in the queue, or in the whole topic
  * if `queue_id` is -1. Tools show this class's progress as the group's. */
 struct slice classes_slowest(const struct broker *b, struct slice group, struct slice topic,
@@ -225,7 +228,7 @@ bool classes_subscribe_to(const struct broker *b, struct slice group, struct sli
 bool classes_is_consumed(struct broker *b, struct slice group, struct slice topic);
 
 /* Calls `each` for the subscribed topics of each class, and for %RETRY%group. Returns the number of
- * classes, which is 0 unless the group has mode isolate. */
+ * classes, which is 0 unless the group has classes. */
 size_t classes_each_topic(const struct broker *b, struct slice group,
                           void (*each)(void *ctx, struct slice stored_as, struct slice topic),
                           void *ctx);

@@ -25,6 +25,9 @@ enum { CLASS_NAMES_MAX = 256 };
 /* A consumer needs up to one heartbeat interval of 30 s to come back. */
 enum { CLASS_RECONNECT_MS = 45000 };
 
+/* The work on a group with several classes or variants repeats this often. */
+enum { CLASS_TICK_MS = 1000 };
+
 struct known_client {
     struct list_node node;
     uint64_t class_id; /* 0: it has been in several classes */
@@ -43,6 +46,7 @@ struct heir_round {
     int64_t due_ms;               /* monotonic; when the next round begins */
     bool has_more;                /* a queue has another batch ready */
     bool is_last;                 /* the class is retired, and so far nothing is left */
+    bool is_stuck;                /* without an heir: only the class subscribes to a message */
     bool lacks_heir, lacked_heir; /* for a message of this round; of the previous one */
 };
 
@@ -60,6 +64,10 @@ struct subscription_class {
     struct subscription_set *set;
     struct class_matcher *matchers; /* one for each filter of the set */
     struct arena arena;             /* of the matchers */
+    struct variant *variants;       /* in mode share; `set` is their union */
+    size_t variant_count;
+    struct map queues; /* with several variants: queue id and topic -> struct shared_queue */
+    bool is_ordered;   /* with several variants: its consumers lock their queues */
     char *stored_as;
     uint64_t token; /* marks its retries; unlike set->id it stays when the class gains a topic */
     int32_t slot;   /* the pop times of its receipt handles, modulo CLASS_SLOTS */
@@ -117,6 +125,7 @@ struct class_group {
     uint64_t version; /* the table's version at this group's last change */
     size_t unplaced;  /* members without subscription, which get a class when they use offsets */
     bool isolated;    /* false: only merged records are left */
+    bool shares;      /* its classes were created in mode share */
     bool is_leaving;  /* its mode is another one, but a class is still needed */
     bool was_split;   /* it has had more than one class */
     bool awaits_name; /* slot 0 is kept free for the class that had it before the file was lost */
@@ -192,12 +201,13 @@ struct handover {
 
 struct classes {
     struct broker *broker;
-    struct map groups;           /* group name -> struct class_group */
-    struct map subscribers;      /* group name -> struct map of client id -> struct subscriber */
-    struct map subscriber_conns; /* ids of the open connections that have had a subscriber */
-    struct map tool_conns;       /* ids of the open connections of tools */
-    int64_t orphans_expire_ms;   /* monotonic */
-    size_t peer_checks;          /* in progress */
+    struct map groups;             /* group name -> struct class_group */
+    struct map subscribers;        /* group name -> struct map of client id -> struct subscriber */
+    struct map subscriber_conns;   /* ids of the open connections that have had a subscriber */
+    struct map tool_conns;         /* ids of the open connections of tools */
+    int64_t orphans_expire_ms;     /* monotonic */
+    int64_t handled_disagreements; /* the broker's count when a group last got classes for one */
+    size_t peer_checks;            /* in progress */
     size_t subscriber_count;
     size_t subscriber_bytes;
     struct class_file file;
@@ -292,6 +302,24 @@ bool class_name_is_storage_name(struct slice name);
 
 /* --- match.c: comparing subscriptions and messages --- */
 
+/* Returns one matcher for each filter of the set, in a new arena. */
+struct class_matcher *matchers_compile(const struct subscription_set *set, struct arena *out_arena);
+
+/* Frees them and the arena. `matchers` may be NULL. */
+void matchers_free(const struct subscription_set *set, struct class_matcher *matchers,
+                   struct arena *arena);
+
+/* Returns whether a message with these properties matches the filter. */
+bool matcher_matches(const struct class_matcher *matcher, struct slice properties);
+
+/* Returns whether the set subscribes to a message of the topic with these properties. */
+bool matchers_match(const struct subscription_set *set, const struct class_matcher *matchers,
+                    struct slice topic, struct slice properties);
+
+/* Returns whether `wide` subscribes to every message that the set subscribes to. */
+bool matchers_are_covered(const struct subscription_set *set, const struct class_matcher *matchers,
+                          const struct subscription_set *wide);
+
 /* Builds class->matchers from class->set. */
 void class_compile(struct subscription_class *class);
 
@@ -312,6 +340,13 @@ bool class_accepts(const struct subscription_class *class, struct slice topic,
 
 /* Returns whether `wide` subscribes to every message that `narrow` subscribes to. */
 bool class_covers(const struct subscription_set *wide, const struct subscription_class *narrow);
+
+/* Does the same for one topic of `narrow`. */
+bool class_covers_topic(const struct subscription_set *wide,
+                        const struct subscription_class *narrow, struct slice topic);
+
+/* Returns whether a message can match both. "*" and SQL92 overlap any filter of their topic. */
+bool class_overlaps(const struct subscription_set *set, const struct subscription_class *class);
 
 /* Returns whether `class` wants messages of the topic that `old` subscribes to, and that none of
  * the successors of `old` has taken over. */
@@ -457,6 +492,10 @@ err_t class_enter(struct classes *table, struct slice group, const struct subscr
                   uint64_t from_id, enum consume_type type,
                   struct subscription_class **out) MUST_CHECK;
 
+/* Gives a class of mode share another set, and start offsets in the topics that it gains. */
+void class_change_subscription(struct subscription_class *class,
+                               const struct subscription_set *set);
+
 /* Adds the class to an isolated group, or logs that the group has too many. */
 void class_create_gone(struct class_group *group, const struct missed_class *missed);
 
@@ -492,8 +531,14 @@ enum subscription_consistency class_configured_mode(const struct broker *b, stru
 void class_group_recount(struct class_group *group, uint64_t from_id,
                          const struct subscription_class *to);
 
+/* Puts all consumers of the group into classes, except those with this subscription id. */
+void classes_place_consumers(struct classes *table, struct slice group, uint64_t except_id);
+
 /* Takes all consumers of the group out of their classes. */
 void classes_unplace_consumers(struct classes *table, struct slice group);
+
+/* Returns whether a consumer with this set can stay in the class, which may be NULL. */
+bool class_serves(const struct subscription_class *class, const struct subscription_set *set);
 
 /* Builds the set of a member's subscriptions. Errors: INVALID. */
 err_t class_member_subscription(const struct member *member,
@@ -552,11 +597,28 @@ enum drop_effect heir_effect_of_drop(const struct transfer *t, const struct mess
                                      struct slice origin);
 
 /* Copies a batch of a gone class's messages to its heirs, if one is due. Its successors have got
- * theirs. Returns whether the class's record is still needed for that. */
+ * theirs. Without an heir, it only moves the class past the messages that it no longer needs.
+ * Returns whether the class's record is still needed. */
 bool heir_continue(struct subscription_class *class);
 
 /* Returns since when a gone class has had neither a consumer nor a message for an heir. */
 int64_t class_unused_since_ms(const struct subscription_class *class);
+
+/* --- resume.c --- */
+
+/* Appends the name of the cursor that records where a gone class stopped. */
+void resume_put_cursor_name(const struct subscription_class *class, struct buf *out);
+
+/* Records the class's offset in the queue, unless one is recorded. */
+void resume_note(const struct subscription_class *class, struct slice topic, int32_t queue_id);
+
+/* Deletes the record of one queue, or of all. */
+void resume_forget_queue(const struct subscription_class *class, struct slice topic,
+                         int32_t queue_id);
+void resume_forget(const struct subscription_class *class);
+
+/* Chooses the offsets of a gone class whose consumers return. It still has its successors. */
+void resume_class(const struct subscription_class *class);
 
 /* --- handover.c --- */
 

@@ -8,26 +8,17 @@
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
+#include "broker/classes/copies.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
-#include "broker/intake/dead_letter.h"
-#include "broker/intake/intake.h"
 #include "broker/pop/pop.h"
-#include "broker/write_gate.h"
 #include "codec/handle/pop_info.h"
 #include "codec/stored/attempts.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 
-#include <stdlib.h>
-
 enum { BATCH_MESSAGES = 64, BATCH_BYTES = 1 << 20, CURSOR_SUFFIX_BYTES = SUBSCRIPTION_ID_TEXT };
-
-struct copy {
-    struct classes *table;
-    struct appended appended;
-};
 
 /* --- cursors --- */
 
@@ -109,36 +100,10 @@ static void finish_step(struct classes *table)
 
 static void on_stored(void *ctx, err_t e)
 {
-    struct copy *copy = ctx;
-    struct classes *table = copy->table;
+    struct classes *table = ctx;
     if (e) table->handover.failed = true;
     err_drop(e, "the batch is copied again");
-    free(copy);
     finish_step(table);
-}
-
-/* Returns NULL while the topic would not survive a crash. */
-static const struct topic *find_destination(const struct transfer *t, struct slice origin)
-{
-    struct broker *b = table_of(t)->broker;
-    struct slice group = group_of(t);
-    struct slice reader = !t->from ? t->cursor : t->to ? class_stored_as(t->to) : group;
-    struct buf name = BUF_EMPTY;
-    if (is_for_pulls(t)) {
-        retry_topic_name(group, &name);
-    } else {
-        enum pop_kind kind = b->cfg->broker.pop_retry_v2 ? POP_RETRY_V2 : POP_RETRY_V1;
-        pop_topic_name(kind, reader, origin, &name);
-    }
-    const struct topic *topic = topics_find(b->topics, buf_slice(&name));
-    if (!topic) {
-        topic = topics_ensure(b->topics, buf_slice(&name), 1, PERM_READ | PERM_WRITE, false, 0);
-    }
-    /* With an offset, the copies count as lag, and a consumer that restarts does not skip them. */
-    if (topic && !t->from && offsets_query(b->offsets, buf_slice(&name), reader, 0) < 0)
-        offsets_commit(b->offsets, SLICE("classes"), buf_slice(&name), reader, 0, 0);
-    buf_done(&name);
-    return topic && topics_is_saved(b->topics, topic) ? topic : NULL;
 }
 
 static void put_properties(const struct transfer *t, const struct message *m, struct slice origin,
@@ -156,66 +121,6 @@ static void put_properties(const struct transfer *t, const struct message *m, st
     if (!t->to || t->to->pops) return;
     if (t->origin.n) properties_put(out, SLICE("RETRY_TOPIC"), origin);
     properties_put(out, CLASS_PROPERTY, subscription_id_format(t->to->token, digits));
-}
-
-static void put_stranded_properties(const struct transfer *t, const struct message *m,
-                                    struct buf *out)
-{
-    struct slice rest = m->properties, name, value;
-    while (properties_next(&rest, &name, &value)) {
-        if (!slice_eq(name, CLASS_PROPERTY) && !slice_eq(name, SLICE("RETRY_TOPIC")) &&
-            !slice_eq(name, SLICE("ORIGIN_GROUP")))
-            properties_put(out, name, value);
-    }
-    properties_put(out, SLICE("ORIGIN_GROUP"), t->group);
-    if (!is_for_pulls(t)) return;
-    properties_put(out, SLICE("RETRY_TOPIC"), t->origin);
-    classes_mark_owner(t->table->broker, t->cursor, out);
-}
-
-static err_t store_copy(struct classes *table, const struct message *m, struct slice properties,
-                        const struct topic *topic)
-{
-    struct known_properties known;
-    struct message again = {
-        .topic = topic->config.name,
-        .flag = m->flag,
-        .sys_flag = m->sys_flag &
-                    ~(SYS_FLAG_TRANSACTION_MASK | SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP),
-        .born_ms = m->born_ms,
-        .born_host = m->born_host,
-        .reconsume_times = m->reconsume_times,
-        .body = m->body,
-        .body_crc = m->body_crc,
-        .properties = properties,
-    };
-    known_properties_read(again.properties, &known);
-    intake_keys(&known, &again);
-    again.further_queues = (struct slice){NULL, 0}; /* it is in its light queues already */
-    struct copy *copy = must_zero(sizeof *copy);
-    copy->table = table;
-    err_t e = write_gate_append(table->broker, &again, 1, true, on_stored, copy, &copy->appended);
-    if (e)
-        free(copy);
-    else
-        table->handover.storing++;
-    return e;
-}
-
-/* The letter has just the message's own properties, because there may be no room for more. */
-static err_t store_dead_letter(const struct transfer *t, const struct message *m,
-                               struct slice origin, enum dead_letter_reason reason)
-{
-    struct broker *b = table_of(t)->broker;
-    struct slice group = group_of(t);
-    const struct topic *topic = intake_dead_letter_topic(b, group);
-    if (!topic || !topics_is_saved(b->topics, topic))
-        return err_new(ERR_REFUSED, "the dead-letter topic is not saved yet");
-    err_t e = store_copy(table_of(t), m, m->properties, topic);
-    if (e) return e;
-    struct slice key = properties_get(m->properties, SLICE("UNIQ_KEY"));
-    intake_tell_dead_letter(b, group, origin, key, reason);
-    return NULL;
 }
 
 /* A retry under the group's name needs only one receiver: the class that pops it there, or else the
@@ -243,30 +148,33 @@ static bool is_passed_on(const struct transfer *t, const struct message *m, stru
     return classes_gets_retry(t->from, m->properties) && !gets_it_anyway;
 }
 
-/* Returns whether a copy is being stored. */
-static bool copy_message(const struct transfer *t, const struct message *m, struct slice origin)
+static err_t store_copy(const struct transfer *t, const struct message *m, struct slice origin)
 {
+    struct classes *table = table_of(t);
+    struct broker *b = table->broker;
+    struct copy_target target = {group_of(t), t->cursor, origin, is_for_pulls(t), !t->from};
+    if (t->from) target.reader = t->to ? class_stored_as(t->to) : target.group;
     /* No pop can get a retry whose topic is not here, and it must not hold up those behind it. */
-    if (!t->from && !is_for_pulls(t) && !topics_find(t->table->broker->topics, origin)) {
-        err_t e = store_dead_letter(t, m, origin, DEAD_NO_TOPIC);
-        bool is_stored = !e;
-        err_drop(e, "the message waits for the next batch");
-        return is_stored;
-    }
-    const struct topic *topic = find_destination(t, origin);
+    if (!t->from && !target.is_for_pulls && !topics_find(b->topics, origin))
+        return copies_store_dead_letter(b, &target, m, DEAD_NO_TOPIC, on_stored, table);
     struct buf properties = BUF_EMPTY;
-    if (!topic) return false;
     if (t->from)
         put_properties(t, m, origin, &properties);
     else
-        put_stranded_properties(t, m, &properties);
-    err_t e = store_copy(table_of(t), m, buf_slice(&properties), topic);
+        copies_put_properties(b, &target, m->properties, &properties);
+    err_t e = copies_store(b, &target, m, buf_slice(&properties), on_stored, table);
     buf_done(&properties);
-    if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
-        err_drop(e, "the dead letter is logged");
-        e = store_dead_letter(t, m, origin, DEAD_TOO_LARGE);
+    return e;
+}
+
+/* Returns whether a copy is being stored. */
+static bool copy_message(const struct transfer *t, const struct message *m, struct slice origin)
+{
+    err_t e = store_copy(t, m, origin);
+    if (!e) {
+        table_of(t)->handover.storing++;
+        return true;
     }
-    if (!e) return true;
     if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
         log_error("class.retry_not_passed group=\"%.*s\" topic=\"%.*s\" offset=%lld error=\"%s\"",
                   SLICE_ARG(group_of(t)), SLICE_ARG(t->topic), (long long)m->queue_offset,

@@ -1,5 +1,7 @@
 /* In a group with subscription.heir, the broker consumes in place of a gone class: it reads at the
- * class's own offsets, and has handover.c copy the messages to a living class (invariant SC11). */
+ * class's own offsets, and has handover.c copy the messages to a living class (invariant SC11).
+ * Without an heir, a gone class of mode isolate follows its successors in the same way, up to the
+ * first message that only it subscribes to (invariant SC15). */
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
@@ -8,7 +10,7 @@
 #include "os/server_clock.h"
 #include "store/clock_step.h"
 
-enum { ROUND_PAUSE_MS = 500, SKIP_WAIT_MS = 60000 };
+enum { ROUND_PAUSE_MS = 500, STUCK_PAUSE_MS = 5000, SKIP_WAIT_MS = 60000 };
 
 bool heir_is_enabled(const struct class_group *group)
 {
@@ -159,6 +161,53 @@ static bool choose_receiver(const struct transfer *t, const struct message *m, s
     return gives_up;
 }
 
+/* --- following the successors --- */
+
+static bool follows(const struct subscription_class *class)
+{
+    return !class->keeps_heir && !heir_is_enabled(class->group);
+}
+
+static int64_t offset_of(const struct subscription_class *class, struct slice topic, int32_t id)
+{
+    return offsets_query(class_broker(class)->offsets, topic, class_stored_as(class), id);
+}
+
+static bool pass_if_consumed(const struct transfer *t, const struct message *m, struct slice origin,
+                             const struct subscription_class **out)
+{
+    struct subscription_class *from = class_by_slot(t->from->group, t->from->slot);
+    bool is_awaited = false;
+    *out = NULL;
+    if (!class_matches(from, origin, m->properties)) return true;
+    for (size_t i = 0; i < from->successor_count; i++) {
+        const struct subscription_class *next = class_by_token(from->group, from->successors[i]);
+        if (!class_matches(next, origin, m->properties)) continue;
+        if (offset_of(next, origin, m->queue_id) > m->queue_offset) return true;
+        is_awaited = true;
+    }
+    from->round.is_stuck |= !is_awaited;
+    return false;
+}
+
+/* No message needs to be read if a successor subscribes to all of them. */
+static bool follow_covering_successor(const struct subscription_class *class, struct slice topic,
+                                      int32_t id)
+{
+    bool is_covered = false;
+    for (size_t i = 0; i < class->successor_count; i++) {
+        const struct subscription_class *next = class_by_token(class->group, class->successors[i]);
+        if (!class_covers_topic(next->set, class, topic)) continue;
+        is_covered = true;
+        int64_t offset = offset_of(next, topic, id);
+        if (offset > offset_of(class, topic, id)) {
+            offsets_commit(class_broker(class)->offsets, SLICE("classes"), topic,
+                           class_stored_as(class), id, offset);
+        }
+    }
+    return is_covered;
+}
+
 /* --- rounds --- */
 
 /* A class that has never read the queue is owed what was stored since its creation. */
@@ -200,6 +249,12 @@ static bool continue_queue(struct subscription_class *class, struct transfer t, 
 {
     struct broker *b = class_broker(class);
     struct buf cursor = BUF_EMPTY;
+    if (follows(class)) {
+        if (offset_of(class, t.topic, id) < 0) return false;
+        resume_note(class, t.topic, id);
+        t.choose = pass_if_consumed;
+        if (follow_covering_successor(class, t.topic, id)) return false;
+    }
     if (offsets_query(b->offsets, t.topic, t.cursor, id) < 0 &&
         classes_is_later_segment(b, t.topic, id)) {
         handover_put_cursor_name(class, 0, &cursor);
@@ -234,10 +289,13 @@ static bool continue_round(struct subscription_class *class)
     struct buf topic = BUF_EMPTY;
     size_t passed = 0;
     retry_topic_name(slice_text(class->group->name), &topic);
-    bool has_begun = continue_topic(class, buf_slice(&topic), SLICE(""), &passed);
+    /* A class that follows keeps its retries; its successors get copies of them. */
+    enum pop_kind end = follows(class) ? POP_RETRY_V1 : POP_KINDS;
+    bool has_begun =
+        !follows(class) && continue_topic(class, buf_slice(&topic), SLICE(""), &passed);
     for (size_t i = 0; i < class->set->count; i++) {
         struct slice origin = class->set->filters[i].topic;
-        for (enum pop_kind kind = POP_NORMAL; !has_begun && kind < POP_KINDS; kind++) {
+        for (enum pop_kind kind = POP_NORMAL; !has_begun && kind < end; kind++) {
             buf_clear(&topic);
             pop_topic_name(kind, class_stored_as(class), origin, &topic);
             has_begun = continue_topic(class, buf_slice(&topic), origin, &passed);
@@ -278,7 +336,7 @@ bool heir_continue(struct subscription_class *class)
     struct classes *table = class->group->table;
     struct heir_round *round = &class->round;
     int64_t now_ms = tasks_mono_ms(table->broker->tasks);
-    if (class->merged || !(class->keeps_heir || heir_is_enabled(class->group))) return false;
+    if (class->merged || (follows(class) && (class->retired || class->group->shares))) return false;
     if (table->handover.busy || now_ms < round->due_ms) return true;
     if (!round->next_queue) {
         *round = (struct heir_round){
@@ -288,7 +346,7 @@ bool heir_continue(struct subscription_class *class)
     if (has_begun || round->has_more) {
         classes_schedule(table, 0);
     } else {
-        round->due_ms = now_ms + ROUND_PAUSE_MS;
+        round->due_ms = now_ms + (round->is_stuck ? STUCK_PAUSE_MS : ROUND_PAUSE_MS);
     }
     if (!has_begun) round->next_queue = 0;
     return has_begun || !round->is_last || has_unread_retries(class);

@@ -1,6 +1,7 @@
 /* How a class appears, goes, and is removed. README.md has the state table. */
 #include "broker/classes/classes_state.h"
 #include "broker/classes/expiry.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
@@ -9,7 +10,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { SPLIT_TICK_MS = 1000, IDLE_TICK_MS = 10000, LOGGED_FILTERS_MAX = 8, HEIR_ROUND_MS = 5000 };
+enum { IDLE_TICK_MS = 10000, LOGGED_FILTERS_MAX = 8, HEIR_ROUND_MS = 5000 };
 
 static int64_t now_ms(const struct class_group *group)
 {
@@ -81,6 +82,12 @@ static void mark_if_gone(struct subscription_class *class)
                  group, id);
         return;
     }
+    if (class->group->shares) {
+        log_info("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; "
+                 "its messages are kept for one that returns\"",
+                 group, id);
+        return;
+    }
     log_warn("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; its "
              "messages count as lag until one returns or subscriptionClassReservedMillis has "
              "passed. To drop it now: skylark admin group drop-class %s %s\"",
@@ -108,6 +115,7 @@ void class_note_consumer(struct subscription_class *class, int64_t until_ms)
     arrivals_restart(class);
     class->generation = ++class->group->generation;
     class_file_mark(class->group);
+    resume_class(class);
     handover_forget(class, 0);
     subscription_id_format(class->set->id, id);
     log_info("class.returned group=\"%s\" class=%s", class->group->name, id);
@@ -175,7 +183,7 @@ static void announce(const struct subscription_class *class)
     log_created(class);
     class_listing_publish(class->group);
     class_file_mark(class->group);
-    classes_schedule(class->group->table, SPLIT_TICK_MS);
+    classes_schedule(class->group->table, CLASS_TICK_MS);
 }
 
 static struct subscription_class *create(struct class_group *group,
@@ -195,6 +203,7 @@ static struct subscription_class *create(struct class_group *group,
     class->seen_ms = now_ms(group);
     class->pops = type == CONSUME_POP || type == CONSUME_NONE;
     group->isolated = true;
+    if (group->shares && set->count) variants_add(class, set);
     note_creation(class, now_ms(group));
     if (!first) {
         note_split(class);
@@ -225,11 +234,29 @@ static err_t check_limit(const struct class_group *group, size_t leaving)
                    group->name);
 }
 
+static bool has_room(const struct class_group *group)
+{
+    err_t e = check_limit(group, 0);
+    bool fits = !e;
+    err_drop(e, "the consumer joins a class that exists");
+    return fits;
+}
+
+void class_change_subscription(struct subscription_class *class, const struct subscription_set *set)
+{
+    class_set_subscription(class, set);
+    note_creation(class, now_ms(class->group));
+    if (class->group->was_split) class_set_start_offsets(class, !class->pops);
+    class_listing_publish(class->group);
+    class_file_mark(class->group);
+}
+
 err_t class_enter(struct classes *table, struct slice name, const struct subscription_set *set,
                   uint64_t from_id, enum consume_type type, struct subscription_class **out)
 {
     struct class_group *group = class_group_ensure(table, name);
-    struct subscription_class *class = class_by_id(group, set->id);
+    struct subscription_class *class =
+        group->shares ? share_join_class(group, set, has_room(group)) : class_by_id(group, set->id);
     if (class) {
         class_note_consumer(class, now_ms(group));
         *out = class;
@@ -329,6 +356,7 @@ static void forget_class(struct subscription_class *class)
 {
     struct class_group *group = class->group;
     handover_forget(class, 0);
+    resume_forget(class);
     for (size_t i = 0; class->token && i < group->count; i++) {
         handover_forget(group->classes[i], class->token);
     }
@@ -356,6 +384,7 @@ void class_group_merge(struct class_group *group)
     group->isolated = false;
     group->awaits_name = false;
     group->was_split = false;
+    group->shares = false;
     group->is_leaving = false;
     known_clients_done(group);
     class_listing_publish(group);
@@ -385,6 +414,7 @@ static void promote(struct subscription_class *class)
     struct broker *b = class_broker(class);
     char *former = must_strdup(class->stored_as);
     int32_t slot = class->slot;
+    resume_forget(class);
     class_copy_offsets_to_group(class);
     locks_move(&b->locks, slice_text(former), slice_text(group->name), (struct slice){NULL, 0});
     class_take_group_name(class);
@@ -486,7 +516,8 @@ static bool tend_group(struct class_group *group)
     for (size_t i = 0; i < group->count; i++)
         peer_start_continue(group->classes[i]);
     peer_classes_continue(group);
-    if (!is_split(group)) return false;
+    if (group->shares) share_tend_group(group);
+    if (!is_split(group)) return group->shares;
     update_succession(group);
     expire(group);
     class_group_pin_offsets(group); /* topics and queues may have been added */
@@ -519,7 +550,7 @@ void classes_tick(void *ctx)
         soon |= tend_group(entry->value);
     }
     if (soon)
-        classes_schedule(table, SPLIT_TICK_MS);
+        classes_schedule(table, CLASS_TICK_MS);
     else if (table->groups.count || table->subscriber_count ||
              table->broker->storage_names.orphans.count)
         classes_schedule(table, IDLE_TICK_MS);
@@ -577,10 +608,35 @@ static err_t classes_close(struct broker *b, bool offsets_saved)
     return e;
 }
 
+static void classes_topic_deleted(struct broker *b, struct slice topic)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&feature_classes(b)->groups, &at));) {
+        const struct class_group *group = entry->value;
+        for (size_t i = 0; i < group->count; i++)
+            shared_queues_forget(group->classes[i], topic);
+    }
+}
+
+/* The messages after the new offset are delivered again, also those that have a copy. */
+static void classes_offset_reset(struct broker *b, struct slice topic, struct slice stored_as,
+                                 int32_t queue_id, int64_t offset)
+{
+    struct subscription_class *class = class_by_storage_name(feature_classes(b), stored_as);
+    (void)offset;
+    if (!class) return;
+    resume_forget_queue(class, topic, queue_id);
+    struct shared_queue *state =
+        shared_queue_find(class, &(struct group_queue){stored_as, topic, queue_id}, false);
+    if (state) shared_queue_trim(state, INT64_MAX);
+}
+
 const struct feature classes_feature = {
     .open = classes_open,
     .stop = classes_stop,
     .close = classes_close,
     .tick = stranded_begin_round,
     .conn_closed = classes_conn_closed,
+    .topic_deleted = classes_topic_deleted,
+    .offset_reset = classes_offset_reset,
 };

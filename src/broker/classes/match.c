@@ -6,31 +6,41 @@
 
 /* --- compiled filters --- */
 
-void class_compile(struct subscription_class *class)
+struct class_matcher *matchers_compile(const struct subscription_set *set, struct arena *out_arena)
 {
-    const struct subscription_set *set = class->set;
-    class->arena = ARENA_EMPTY;
-    class->arena.limit = SIZE_MAX / 2; /* SUBSCRIPTION_SET_MAX_BYTES bounds what it holds */
-    class->matchers = arena_take(&class->arena, (set->count + 1) * sizeof *class->matchers);
+    *out_arena = ARENA_EMPTY;
+    out_arena->limit = SIZE_MAX / 2; /* SUBSCRIPTION_SET_MAX_BYTES bounds what it holds */
+    struct class_matcher *matchers = arena_take(out_arena, (set->count + 1) * sizeof *matchers);
     for (size_t i = 0; i < set->count; i++) {
         const struct class_filter *filter = &set->filters[i];
-        struct class_matcher *matcher = &class->matchers[i];
+        struct class_matcher *matcher = &matchers[i];
         matcher->tags.type = filter->type;
         matcher->tags.expression = filter->expression;
-        err_t e = subscription_is_tag(filter->type)
-                      ? subscription_parse(filter->topic, filter->expression, &class->arena,
-                                           &matcher->tags)
-                      : filter_compile(filter->expression, &matcher->sql);
+        err_t e =
+            subscription_is_tag(filter->type)
+                ? subscription_parse(filter->topic, filter->expression, out_arena, &matcher->tags)
+                : filter_compile(filter->expression, &matcher->sql);
         err_drop(e, "the filter matches nothing, and its pulls and pops are refused");
     }
+    return matchers;
+}
+
+void matchers_free(const struct subscription_set *set, struct class_matcher *matchers,
+                   struct arena *arena)
+{
+    for (size_t i = 0; matchers && i < set->count; i++)
+        filter_free(matchers[i].sql);
+    arena_done(arena);
+}
+
+void class_compile(struct subscription_class *class)
+{
+    class->matchers = matchers_compile(class->set, &class->arena);
 }
 
 void class_free_matchers(struct subscription_class *class)
 {
-    for (size_t i = 0; class->matchers && i < class->set->count; i++) {
-        filter_free(class->matchers[i].sql);
-    }
-    arena_done(&class->arena);
+    matchers_free(class->set, class->matchers, &class->arena);
     class->matchers = NULL;
 }
 
@@ -57,14 +67,24 @@ bool class_consumes(const struct subscription_class *class, struct slice topic)
            subscription_set_find(class->set, topic);
 }
 
-bool class_matches(const struct subscription_class *class, struct slice topic,
-                   struct slice properties)
+bool matcher_matches(const struct class_matcher *matcher, struct slice properties)
 {
-    const struct class_matcher *matcher = find_matcher(class, topic);
-    if (!matcher) return false;
     if (matcher->sql) return filter_evaluate(matcher->sql, properties) == FILTER_TRUE;
     return subscription_is_all(&matcher->tags) ||
            names_tag(&matcher->tags, properties_get(properties, SLICE("TAGS")));
+}
+
+bool matchers_match(const struct subscription_set *set, const struct class_matcher *matchers,
+                    struct slice topic, struct slice properties)
+{
+    const struct class_filter *filter = subscription_set_find(set, topic);
+    return filter && matcher_matches(&matchers[filter - set->filters], properties);
+}
+
+bool class_matches(const struct subscription_class *class, struct slice topic,
+                   struct slice properties)
+{
+    return matchers_match(class->set, class->matchers, topic, properties);
 }
 
 bool class_accepts(const struct subscription_class *class, struct slice topic,
@@ -95,14 +115,50 @@ static bool covers_filter(const struct class_filter *wide, const struct subscrip
     return covers;
 }
 
-bool class_covers(const struct subscription_set *wide, const struct subscription_class *narrow)
+bool matchers_are_covered(const struct subscription_set *set, const struct class_matcher *matchers,
+                          const struct subscription_set *wide)
 {
-    for (size_t i = 0; i < narrow->set->count; i++) {
-        const struct class_filter *filter =
-            subscription_set_find(wide, narrow->set->filters[i].topic);
-        if (!filter || !covers_filter(filter, &narrow->matchers[i].tags)) return false;
+    for (size_t i = 0; i < set->count; i++) {
+        const struct class_filter *filter = subscription_set_find(wide, set->filters[i].topic);
+        if (!filter || !covers_filter(filter, &matchers[i].tags)) return false;
     }
     return true;
+}
+
+bool class_covers(const struct subscription_set *wide, const struct subscription_class *narrow)
+{
+    return matchers_are_covered(narrow->set, narrow->matchers, wide);
+}
+
+bool class_covers_topic(const struct subscription_set *wide,
+                        const struct subscription_class *narrow, struct slice topic)
+{
+    const struct class_filter *filter = subscription_set_find(wide, topic);
+    const struct class_matcher *matcher = find_matcher(narrow, topic);
+    return filter && matcher && covers_filter(filter, &matcher->tags);
+}
+
+static bool overlaps_filter(const struct class_filter *filter, const struct subscription *other)
+{
+    if (!subscription_is_tag(filter->type) || !other->tags.count) return true;
+    struct arena arena = ARENA_EMPTY;
+    struct subscription parsed;
+    err_t e = subscription_parse(filter->topic, filter->expression, &arena, &parsed);
+    bool overlaps = e || !parsed.tags.count;
+    for (size_t i = 0; !overlaps && i < parsed.tags.count; i++)
+        overlaps = names_tag(other, parsed.tags.items[i]);
+    err_drop(e, "an invalid expression is no reason for another class");
+    arena_done(&arena);
+    return overlaps;
+}
+
+bool class_overlaps(const struct subscription_set *set, const struct subscription_class *class)
+{
+    for (size_t i = 0; i < set->count; i++) {
+        const struct class_matcher *matcher = find_matcher(class, set->filters[i].topic);
+        if (matcher && overlaps_filter(&set->filters[i], &matcher->tags)) return true;
+    }
+    return false;
 }
 
 static const struct subscription *successor_filter(const struct subscription_class *old,

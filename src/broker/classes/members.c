@@ -1,5 +1,6 @@
 /* The mode of a group, and the classes of the consumers that send heartbeats. */
 #include "broker/classes/classes_state.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
@@ -12,7 +13,7 @@
 
 /* --- the mode --- */
 
-const char *const class_mode_names[] = {"warn", "reject", "isolate", NULL};
+const char *const class_mode_names[] = {"warn", "reject", "isolate", "share", NULL};
 
 /* Tools join the broker's own groups with any subscription. LMQ and lite groups keep their offsets
  * by rules of their own. */
@@ -62,6 +63,11 @@ err_t classes_check_group(const struct broker *b, const struct group_config *wan
                    SLICE_ARG(wanted->name));
 }
 
+static bool needs_classes(int32_t mode)
+{
+    return mode == CONSISTENCY_ISOLATE || mode == CONSISTENCY_SHARE;
+}
+
 enum subscription_consistency class_configured_mode(const struct broker *b, struct slice name)
 {
     const struct group *group = groups_find(b->groups, name);
@@ -71,7 +77,7 @@ enum subscription_consistency class_configured_mode(const struct broker *b, stru
     for (int32_t i = 0; own.n && class_mode_names[i]; i++) {
         if (slice_eq(own, slice_text(class_mode_names[i]))) mode = i;
     }
-    if (mode == CONSISTENCY_ISOLATE && !can_have_classes(group)) return CONSISTENCY_WARN;
+    if (needs_classes(mode) && !can_have_classes(group)) return CONSISTENCY_WARN;
     return (enum subscription_consistency)mode;
 }
 
@@ -80,14 +86,26 @@ enum subscription_consistency classes_mode(const struct broker *b, struct slice 
     bool is_slave = b->first_role.kind == BROKER_SLAVE;
     if (!is_slave && class_group_isolated(feature_classes(b), name)) return CONSISTENCY_ISOLATE;
     enum subscription_consistency mode = class_configured_mode(b, name);
-    return is_slave && mode == CONSISTENCY_ISOLATE ? CONSISTENCY_WARN : mode;
+    return is_slave && needs_classes(mode) ? CONSISTENCY_WARN : mode;
 }
 
-bool classes_is_isolated(const struct broker *b, struct slice name)
+/* A slave has no class file to tell it that a group in mode share has classes. */
+static bool has_classes_on_master(struct broker *b, struct slice name)
 {
-    bool is_slave = b->first_role.kind == BROKER_SLAVE;
-    return (is_slave ? class_configured_mode(b, name) : classes_mode(b, name)) ==
-           CONSISTENCY_ISOLATE;
+    enum subscription_consistency mode = class_configured_mode(b, name);
+    if (mode != CONSISTENCY_SHARE || !b->members.disagreements) return mode == CONSISTENCY_ISOLATE;
+    struct member_group *members = members_consumers(&b->members, name);
+    if (!members || members->model == MODEL_BROADCASTING) return false;
+    err_t difference = members_disagreement(members);
+    bool differs = difference != NULL;
+    err_drop(difference, "it was logged");
+    return differs;
+}
+
+bool classes_is_isolated(struct broker *b, struct slice name)
+{
+    if (b->first_role.kind == BROKER_SLAVE) return has_classes_on_master(b, name);
+    return classes_mode(b, name) == CONSISTENCY_ISOLATE;
 }
 
 /* --- counting --- */
@@ -124,6 +142,7 @@ void class_group_recount(struct class_group *group, uint64_t from_id,
         struct subscription_class *class = group->classes[i];
         size_t before = class->members;
         class->members = counts[class->slot];
+        if (class->variant_count > 1) variants_recount(class);
         if (class->retired || class->members >= before) continue;
         class_note_consumer(class, tasks_wall_ms(class_broker(class)->tasks));
         bool outgrown = to && class->set->id == from_id && class_covers(to->set, class);
@@ -170,6 +189,13 @@ static void note_host(struct subscription_class *class, const struct member *mem
     if (class_names_add(&class->hosts, slice_text(host))) class_file_mark(class->group);
 }
 
+bool class_serves(const struct subscription_class *class, const struct subscription_set *set)
+{
+    if (!class) return false;
+    if (!class->group->shares || !set->count) return class->set->id == set->id;
+    return variants_find(class, set->id);
+}
+
 static err_t place(struct classes *table, struct member *member, const struct subscription_set *set)
 {
     struct slice name = slice_text(member->group->name);
@@ -177,12 +203,12 @@ static err_t place(struct classes *table, struct member *member, const struct su
     uint64_t from_id = member->class_id;
     const struct subscription_class *from = group ? class_by_id(group, from_id) : NULL;
     struct subscription_class *class;
-    if (from && from_id == set->id) return NULL;
+    if (class_serves(from, set)) return NULL;
     enum consume_type type = member->type == CONSUME_NONE ? CONSUME_PASSIVELY : member->type;
     err_t e = class_enter(table, name, set, from_id, type, &class);
     if (e) return e;
     assert(class);
-    member_set_class(member, set->id);
+    member_set_class(member, class->set->id);
     note_host(class, member);
     bool has_returned = known_clients_note(class->group, member) && !from_id;
     if (class != from && class->group->was_split) {
@@ -212,7 +238,10 @@ static err_t place_by_heartbeat(struct classes *table, struct member *member,
                                 const struct subscription_set *set)
 {
     bool shares_queues = member->model != MODEL_BROADCASTING;
-    if (shares_queues && (set->count || member->class_id == set->id)) {
+    bool stays =
+        member->class_id == set->id ||
+        (member->class_id && share_is_unsplit(table->broker, slice_text(member->group->name)));
+    if (shares_queues && (set->count || stays)) {
         return place(table, member, set);
     }
     if (member->class_id) {
@@ -223,22 +252,32 @@ static err_t place_by_heartbeat(struct classes *table, struct member *member,
     return NULL;
 }
 
-static err_t admit(struct classes *table, struct member *member)
+static err_t admit(struct classes *table, struct member *member, uint64_t except_id)
 {
     struct slice name = slice_text(member->group->name);
     enum subscription_consistency mode = classes_mode(table->broker, name);
-    bool isolates = mode == CONSISTENCY_ISOLATE;
+    const struct class_group *group = class_group_find(table, name);
+    bool shares = mode == CONSISTENCY_SHARE || (group && group->shares);
+    bool differs = shares && table->handled_disagreements != table->broker->members.disagreements;
+    bool has_classes = mode == CONSISTENCY_ISOLATE || (group && group->shares);
     struct subscription_set *set = NULL;
-    if (!member->subscribed || (!isolates && !subscribers_of(table, name))) return NULL;
+    if (!member->subscribed || !(has_classes || differs || subscribers_of(table, name)))
+        return NULL;
     err_t e = class_member_subscription(member, &set);
-    if (e && mode == CONSISTENCY_WARN) {
-        err_drop(e, "the subscription is too large to compare, and mode warn accepts it");
+    if (e && (mode == CONSISTENCY_WARN || shares)) {
+        err_drop(e, "the subscription is too large to compare, and the group's mode accepts it");
         return NULL;
     }
     if (e) return e;
-    if (set->id != member->compared_id) e = subscribers_check_member(table, member, set);
+    bool is_new = set->id != member->compared_id;
+    if (is_new) e = subscribers_check_member(table, member, set);
     member->compared_id = set->id;
-    if (!e && isolates) e = place_by_heartbeat(table, member, set);
+    if (shares) share_begin_if_different(table, name, set->id);
+    group = class_group_find(table, name);
+    has_classes |= group && group->shares;
+    if (!e && has_classes && set->id != except_id) e = place_by_heartbeat(table, member, set);
+    /* The group's collectors may be others now. */
+    if (!e && is_new && share_is_active(table->broker, name)) members_rebalance(member->group);
     free(set);
     return e;
 }
@@ -246,7 +285,7 @@ static err_t admit(struct classes *table, struct member *member)
 err_t classes_admit_member(struct broker *b, struct rpc_conn *conn, struct slice group)
 {
     struct member *member = members_find(&b->members, conn, group);
-    err_t e = member ? admit(feature_classes(b), member) : NULL;
+    err_t e = member ? admit(feature_classes(b), member, 0) : NULL;
     if (e) members_leave(&b->members, conn, (struct slice){NULL, 0}, group);
     return e;
 }
@@ -270,7 +309,7 @@ void classes_unplace_consumers(struct classes *table, struct slice name)
 }
 
 /* gRPC consumers get their classes now as well: by their next pop, the offsets may have moved. */
-static void place_consumers(struct classes *table, struct slice name)
+void classes_place_consumers(struct classes *table, struct slice name, uint64_t except_id)
 {
     struct member_group *members = members_consumers(&table->broker->members, name);
     const struct map *subscribers = subscribers_of(table, name);
@@ -278,14 +317,15 @@ static void place_consumers(struct classes *table, struct slice name)
     struct subscription_class *class;
     if (members) {
         LIST_EACH(&members->members, node) {
-            err_drop(admit(table, MEMBER_OF(node)), "its next heartbeat is refused");
+            err_drop(admit(table, MEMBER_OF(node), except_id), "its next heartbeat is refused");
         }
     }
     for (size_t at = 0; subscribers && (entry = map_next(subscribers, &at));) {
         struct subscriber *subscriber = entry->value;
-        if (subscriber->partial || subscriber->class_id) continue;
+        if (subscriber->partial || subscriber->class_id || subscriber->set->id == except_id)
+            continue;
         err_t e = class_enter(table, name, subscriber->set, 0, CONSUME_NONE, &class);
-        if (!e) subscriber->class_id = subscriber->set->id;
+        if (!e) subscriber->class_id = class->set->id;
         err_drop(e, "its next pop is refused");
     }
     classes_members_changed(table->broker, name);
@@ -303,22 +343,47 @@ static void merge_lite_group(struct class_group *group)
     class_group_merge(group);
 }
 
+/* Each variant becomes a class of its own, which starts at the offsets that it has shared. */
+static void isolate_variants(struct class_group *group)
+{
+    group->shares = false;
+    for (size_t i = 0; i < group->count; i++)
+        variants_done(group->classes[i]);
+    class_file_mark(group);
+    struct slice name = slice_text(group->name);
+    const struct map *subscribers = subscribers_of(group->table, name);
+    const struct map_entry *entry;
+    for (size_t at = 0; subscribers && (entry = map_next(subscribers, &at));)
+        ((struct subscriber *)entry->value)->class_id = 0;
+    for (size_t i = 0; i < group->count; i++)
+        group->classes[i]->departed = true;
+    classes_place_consumers(group->table, name, 0);
+}
+
 void classes_apply_mode(struct broker *b, struct slice name)
 {
     struct class_group *group = class_group_isolated(feature_classes(b), name);
     const struct group *known = groups_find(b->groups, name);
+    enum subscription_consistency mode = class_configured_mode(b, name);
     if (b->first_role.kind == BROKER_SLAVE) return;
-    if (class_configured_mode(b, name) == CONSISTENCY_ISOLATE) {
+    if (mode == CONSISTENCY_ISOLATE) {
         if (group) group->is_leaving = false;
-        if (!group) place_consumers(feature_classes(b), name);
+        if (group && group->shares) isolate_variants(group);
+        if (!group) classes_place_consumers(feature_classes(b), name, 0);
         return;
     }
+    if (!group) share_begin_unless_equal(feature_classes(b), name, 0);
     /* Before pop is ready, classes_tick() does the merge later. */
     if (!group || !pop_has_started(feature_pop(b))) return;
-    if (known && !can_have_classes(known))
+    if (known && !can_have_classes(known)) {
         merge_lite_group(group);
-    else
+    } else if (mode == CONSISTENCY_SHARE && group->shares) {
+        group->is_leaving = false;
+        if (share_is_over(group)) class_group_merge(group);
+    } else {
         class_group_leave(group);
+        share_begin_unless_equal(feature_classes(b), name, 0);
+    }
 }
 
 void classes_apply_modes(struct broker *b)

@@ -21,6 +21,7 @@ static void add_cursor_names(const struct class_group *group, struct map *names)
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
         add_cursor_name(class, 0, names);
+        if (class->gone) add_cursor_name(class, class->token, names); /* resume.c */
         for (size_t k = 0; k < class->successor_count; k++)
             add_cursor_name(class, class->successors[k], names);
     }

@@ -1,6 +1,7 @@
 /* Shows the classes of a group to tools as one group, and answers the requests about classes. */
 #include "broker/classes/classes_state.h"
 
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/progress/progress.h"
@@ -14,6 +15,25 @@
 static bool is_shown(const struct subscription_class *class, struct slice topic)
 {
     return !class->retired && (!topic.p || class_consumes(class, topic));
+}
+
+/* In mode share, a class that has gone while another one went on was usually replaced by that. */
+static bool adds_to_lag(const struct subscription_class *class)
+{
+    const struct class_group *group = class->group;
+    int64_t grace_ms = class_broker(class)->cfg->broker.class_grace_ms;
+    for (size_t i = 0; group->shares && class->gone && i < group->count; i++) {
+        const struct subscription_class *other = group->classes[i];
+        if (!other->retired && (!other->gone || other->seen_ms - class->seen_ms > grace_ms))
+            return heir_is_enabled(group);
+    }
+    return true;
+}
+
+bool classes_adds_to_lag(const struct broker *b, struct slice stored_as)
+{
+    const struct subscription_class *class = class_by_storage_name(feature_classes(b), stored_as);
+    return !class || adds_to_lag(class);
 }
 
 bool classes_next_name(const struct broker *b, struct slice name, struct slice topic, size_t *at,
@@ -53,19 +73,23 @@ struct slice classes_slowest(const struct broker *b, struct slice name, struct s
                              int32_t queue_id)
 {
     const struct class_group *group = class_group_isolated(feature_classes(b), name);
-    struct slice slowest = {NULL, 0}, stored_as;
+    struct slice slowest = {NULL, 0}, replaced = {NULL, 0}, stored_as;
     int64_t least = -1;
     if (!group || !group->was_split) return name;
     for (size_t at = 0; classes_next_name(b, name, topic, &at, &stored_as);) {
         int64_t progress = progress_of(b, stored_as, topic, queue_id);
         bool is_in_earlier_segment =
             progress < 0 && queue_id >= 0 && classes_is_later_segment(b, topic, queue_id);
+        if (!classes_adds_to_lag(b, stored_as)) {
+            replaced = stored_as;
+            continue;
+        }
         if (is_in_earlier_segment) return stored_as;
         if (slowest.p && (progress < 0 || (least >= 0 && progress >= least))) continue;
         slowest = stored_as;
         least = progress;
     }
-    return slowest;
+    return slowest.p ? slowest : replaced;
 }
 
 struct slice classes_listed_group(const struct broker *b, const struct group_offsets *offsets)
@@ -114,12 +138,18 @@ bool classes_subscribe_to(const struct broker *b, struct slice name, struct slic
     return false;
 }
 
+static bool has_lag_in(const struct broker *b, struct slice name, struct slice topic)
+{
+    return classes_subscribe_to(b, name, topic) &&
+           classes_adds_to_lag(b, classes_slowest(b, name, topic, -1));
+}
+
 bool classes_is_consumed(struct broker *b, struct slice name, struct slice topic)
 {
     struct member_group *members = members_consumers(&b->members, name);
     struct slice origin = pop_origin_topic(topic, name);
     if (!members || (origin.n && members_subscription(members, origin))) return true;
-    return members_subscription(members, topic) || classes_subscribe_to(b, name, topic);
+    return members_subscription(members, topic) || has_lag_in(b, name, topic);
 }
 
 size_t classes_each_topic(const struct broker *b, struct slice name,
@@ -133,7 +163,7 @@ size_t classes_each_topic(const struct broker *b, struct slice name,
     retry_topic_name(name, &retry);
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
-        if (class->retired) continue;
+        if (class->retired || !adds_to_lag(class)) continue;
         count++;
         for (size_t k = 0; k < class->set->count; k++) {
             each(ctx, class_stored_as(class), class->set->filters[k].topic);
@@ -287,20 +317,43 @@ static void report_life(const struct subscription_class *class, struct arena *ar
     }
 }
 
+/* Returns the number of filters that fit into the arena. */
+static size_t copy_filters(const struct subscription_set *set, struct arena *arena,
+                           struct class_filter **out)
+{
+    *out = arena_take(arena, (set->count + 1) * sizeof **out);
+    for (size_t i = 0; *out && i < set->count; i++) {
+        const struct class_filter *filter = &set->filters[i];
+        (*out)[i] =
+            (struct class_filter){arena_copy(arena, filter->topic), arena_copy(arena, filter->type),
+                                  arena_copy(arena, filter->expression)};
+    }
+    return *out ? set->count : 0;
+}
+
+static void report_variants(const struct subscription_class *class, struct arena *arena,
+                            struct class_report *out)
+{
+    for (size_t i = 0; i < class->variant_count; i++) {
+        const struct variant *variant = &class->variants[i];
+        const struct client *collector =
+            members_client_of(&class_broker(class)->members, variant->collector_conn);
+        struct class_variant *item = LIST_ADD(arena, out->variants);
+        if (!item) return;
+        item->filters.count = copy_filters(variant->set, arena, &item->filters.items);
+        item->consumers = (int64_t)(class->variant_count > 1 ? variant->consumers : class->members);
+        item->collector = collector ? arena_copy(arena, slice_text(collector->id)) : SLICE("");
+    }
+}
+
 static void report_class(const struct subscription_class *class, struct arena *arena,
                          struct class_report *out)
 {
     char id[SUBSCRIPTION_ID_TEXT];
     out->id = arena_copy(arena, subscription_id_format(class->set->id, id));
     out->stored_as = arena_copy(arena, class_stored_as(class));
-    for (size_t i = 0; i < class->set->count; i++) {
-        const struct class_filter *filter = &class->set->filters[i];
-        struct class_filter *item = LIST_ADD(arena, out->filters);
-        if (!item) break;
-        item->topic = arena_copy(arena, filter->topic);
-        item->type = arena_copy(arena, filter->type);
-        item->expression = arena_copy(arena, filter->expression);
-    }
+    out->filters.count = copy_filters(class->set, arena, &out->filters.items);
+    report_variants(class, arena, out);
     report_clients(class, arena, out);
     report_life(class, arena, out);
     if ((class->gone || out->empty_ms) && heir_is_enabled(class->group))

@@ -1,5 +1,6 @@
 /* Finds the class that a request of a consumer belongs to. */
 #include "broker/classes/classes_state.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 
 #include "codec/remoting/requests.h"
@@ -77,7 +78,7 @@ static bool could_have_sent(const struct subscription_class *class,
     if (class->retired) return false;
     if (!filter->topic.n || topic_name_is_retry(filter->topic)) return true;
     if (!filter->expression.n) return class_consumes(class, filter->topic);
-    return subscription_set_has(class->set, filter);
+    return subscription_set_has(class->set, filter) || variants_find_filter(class, filter);
 }
 
 /* Returns how many classes could have sent the request; *out is the last of them. */
@@ -235,9 +236,9 @@ static err_t place_subscriber(struct classes *table, struct slice name,
     const struct class_group *group = class_group_isolated(table, name);
     uint64_t from_id = subscriber->class_id;
     struct subscription_class *class = group ? class_by_id(group, from_id) : NULL;
-    if (!class || from_id != subscriber->set->id) {
+    if (!class_serves(class, subscriber->set)) {
         err_t e = class_enter(table, name, subscriber->set, from_id, CONSUME_NONE, &class);
-        subscriber->class_id = e ? 0 : subscriber->set->id;
+        subscriber->class_id = e ? 0 : class->set->id;
         if (e) {
             classes_members_changed(table->broker, name);
             return e;
@@ -262,7 +263,8 @@ static err_t place_bare_pop(struct classes *table, const struct class_request *r
         return NULL;
     }
     if (candidates > 1) return classes_unknown_sender(request->group);
-    if (!class) {
+    if (!class || (group->shares && !variants_find_filter(class, &request->filter))) {
+        class = NULL;
         err_t e = subscription_set_new(&request->filter, 1, &set);
         if (!e) e = class_enter(table, request->group, set, 0, CONSUME_NONE, &class);
         free(set);
@@ -270,6 +272,9 @@ static err_t place_bare_pop(struct classes *table, const struct class_request *r
     }
     class->departed = true;
     class_note_consumer(class, tasks_wall_ms(table->broker->tasks) + class_poll_ms(header));
+    int64_t until_ms = tasks_mono_ms(table->broker->tasks) + class_poll_ms(header);
+    struct variant *variant = variants_find_filter(class, &request->filter);
+    if (variant && variant->seen_ms < until_ms) variant->seen_ms = until_ms;
     *out = class;
     return NULL;
 }
@@ -278,6 +283,8 @@ static err_t place_bare_pop(struct classes *table, const struct class_request *r
 static err_t check_filter(const struct subscription_class *class, const struct class_filter *filter)
 {
     if (!filter->expression.n || could_have_sent(class, filter)) return NULL;
+    /* The messages of the class's variants are copied for them, whatever this filter passes. */
+    if (class->variant_count > 1) return NULL;
     return err_new(ERR_SUBSCRIPTION_OLD,
                    "the filter of this pop is not the one that the client last declared for topic "
                    "\"%.*s\"; the request works after the client's next heartbeat",
@@ -316,7 +323,6 @@ err_t classes_resolve_pop(struct broker *b, const struct call *call,
         .group = header->consumer_group,
         .filter = filter_of_pop(call->code, header),
     };
-    enum subscription_consistency mode = classes_mode(b, request.group);
     struct subscriber *subscriber = NULL;
     struct subscription_class *class = NULL;
     err_t e = NULL;
@@ -324,6 +330,7 @@ err_t classes_resolve_pop(struct broker *b, const struct call *call,
     bool is_subscribed = !topic_name_is_retry(header->topic);
     if (header->client_id.n)
         e = subscriber_from_proxy(feature_classes(b), call, header, &subscriber);
+    enum subscription_consistency mode = classes_mode(b, request.group);
     if (!e && mode == CONSISTENCY_ISOLATE && is_subscribed) {
         e = find_pop_class(b, &request, header, subscriber, &class);
     } else if (!e && mode == CONSISTENCY_REJECT && is_subscribed && !subscriber &&

@@ -1,6 +1,7 @@
 #include "broker/classes/skips.h"
 
 #include "base/memory_budget.h"
+#include "base/log.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/stats/group_outcomes.h"
@@ -18,6 +19,7 @@ enum { MARK_BITS = 2, MARK_MASK = 3, MARKS_PER_BYTE = 4 };
 
 struct queue_marks {
     int64_t begin, end; /* The offsets that were read while the subscriptions differed. */
+    bool is_exact;      /* Only skipped messages were marked. */
     uint8_t ring[SKIP_OFFSETS / MARKS_PER_BYTE];
 };
 
@@ -26,6 +28,8 @@ struct group_skips {
     int64_t checked_ms;
     int64_t disagreements; /* The broker's count at that check. */
     struct map queues;     /* queue id and topic -> struct queue_marks */
+    struct skip_total total;
+    char *topic; /* of `total` */
 };
 
 struct skips {
@@ -118,14 +122,20 @@ static bool disagrees_now(struct broker *b, struct slice group)
     return disagrees;
 }
 
+static struct group_skips *add_group(struct broker *b, struct slice name)
+{
+    struct group_skips *group = must_zero(sizeof *group);
+    map_put(&feature_skips(b)->groups, name, group);
+    return group;
+}
+
 /* A comparison walks the consumers, so its result is kept. Returns NULL for a class. */
 static struct group_skips *check_group(struct broker *b, struct slice name)
 {
     struct group_skips *group = map_get(&feature_skips(b)->groups, name);
     if (!group) {
         if (slice_starts(name, SLICE("%")) || !groups_find(b->groups, name)) return NULL;
-        group = must_zero(sizeof *group);
-        map_put(&feature_skips(b)->groups, name, group);
+        group = add_group(b, name);
     }
     int64_t now_ms = tasks_mono_ms(b->tasks);
     bool is_stale = group->disagrees ? now_ms - group->checked_ms >= RECHECK_MS
@@ -146,15 +156,56 @@ static struct slice key_of(struct skips *skips, const struct group_queue *queue)
 }
 
 static struct queue_marks *open_marks(struct skips *skips, struct group_skips *group,
-                                      const struct group_queue *queue)
+                                      const struct group_queue *queue, bool creates)
 {
     struct slice key = key_of(skips, queue);
     struct queue_marks *marks = map_get(&group->queues, key);
-    if (marks || !group->disagrees || skips->queues >= SKIP_QUEUES_MAX) return marks;
+    if (marks || !creates || skips->queues >= SKIP_QUEUES_MAX) return marks;
     marks = memory_table_add(must_zero(sizeof *marks));
     map_put(&group->queues, key, marks);
     skips->queues++;
     return marks;
+}
+
+static void count_skipped(struct broker *b, struct group_skips *group,
+                          const struct group_queue *queue, int64_t messages, bool is_exact)
+{
+    struct slice name = classes_group_name(b, queue->group);
+    struct skip_total *total = &group->total;
+    if (!messages) return;
+    total->last_ms = tasks_wall_ms(b->tasks);
+    if (!total->messages) total->first_ms = total->last_ms;
+    total->is_exact = is_exact && (total->is_exact || !total->messages);
+    total->messages += messages;
+    free(group->topic);
+    total->topic = group->topic = must_dup(queue->topic);
+    group_outcomes_add(b, name, queue->topic, DELIVERY_SKIPPED, messages);
+    metric_count(&b->metrics, METRIC_SUBSCRIPTION_SKIPS, messages, LABELS(name));
+}
+
+void skips_note_message(struct broker *b, const struct group_queue *queue, int64_t queue_offset)
+{
+    struct slice name = classes_group_name(b, queue->group);
+    struct group_skips *group = map_get(&feature_skips(b)->groups, name);
+    if (!group) group = add_group(b, name);
+    struct queue_marks *marks = open_marks(feature_skips(b), group, queue, true);
+    if (marks) {
+        marks->is_exact |= !marks->end;
+        extend(marks, queue_offset, queue_offset + 1);
+        if (get_mark(marks, queue_offset) == MARK_SKIPPED) return;
+        set_mark(marks, queue_offset, MARK_SKIPPED);
+    }
+    count_skipped(b, group, queue, 1, true);
+    log_warn("subscription.message_skipped group=\"%.*s\" topic=\"%.*s\" queue=%d offset=%lld "
+             "text=\"only another consumer subscribes to the message, and orderly, pull and lite "
+             "pull consumers cannot take it over; see: skylark admin why group\"",
+             SLICE_ARG(name), SLICE_ARG(queue->topic), queue->queue_id, (long long)queue_offset);
+}
+
+const struct skip_total *skips_total(const struct broker *b, struct slice name)
+{
+    const struct group_skips *group = map_get(&feature_skips(b)->groups, name);
+    return group && group->total.messages ? &group->total : NULL;
 }
 
 void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group_queue *queue,
@@ -164,7 +215,8 @@ void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group
     if (result->status != READ_FOUND && result->status != READ_NO_MATCH) return;
     if (slice_starts(queue->topic, SLICE("%"))) return;
     struct group_skips *group = check_group(b, queue->group);
-    struct queue_marks *marks = group ? open_marks(feature_skips(b), group, queue) : NULL;
+    struct queue_marks *marks =
+        group ? open_marks(feature_skips(b), group, queue, group->disagrees) : NULL;
     if (!marks) return;
     if (!group->disagrees) { /* After a reset, the skipped messages may be read again. */
         if (queue_offset < marks->end) mark_delivered(marks, NULL, result);
@@ -174,10 +226,11 @@ void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group
         classes_find_member(b, &(struct class_request){.conn = conn, .group = queue->group});
     const struct interest *own =
         member ? members_own_interest(member->group, member, queue->topic) : NULL;
+    marks->is_exact = false;
     extend(marks, queue_offset, result->next_offset);
     int64_t dropped = mark_delivered(marks, own, result);
     int64_t skipped = mark_skipped(marks, queue_offset, result->next_offset);
-    group_outcomes_add(b, queue->group, queue->topic, DELIVERY_SKIPPED, skipped);
+    count_skipped(b, group, queue, skipped, false);
     group_outcomes_discount(b, queue->group, queue->topic, dropped < skipped ? dropped : skipped);
 }
 
@@ -185,11 +238,13 @@ enum skip_verdict skips_find(struct broker *b, const struct group_queue *queue,
                              int64_t queue_offset)
 {
     struct skips *skips = feature_skips(b);
-    const struct group_skips *group = map_get(&skips->groups, queue->group);
+    const struct group_skips *group = map_get(&skips->groups, classes_group_name(b, queue->group));
     const struct queue_marks *marks = group ? map_get(&group->queues, key_of(skips, queue)) : NULL;
     if (!marks || queue_offset < marks->begin || queue_offset >= marks->end)
         return disagrees_now(b, queue->group) ? SKIP_POSSIBLE : SKIP_NONE;
     enum mark mark = get_mark(marks, queue_offset);
+    if (mark != MARK_SKIPPED && marks->is_exact && is_in_ring(marks, queue_offset))
+        return SKIP_NONE;
     if (mark == MARK_UNKNOWN) return SKIP_POSSIBLE;
     return mark == MARK_SKIPPED ? SKIP_CERTAIN : SKIP_DELIVERED;
 }
@@ -200,6 +255,7 @@ static void free_group(void *value)
 {
     struct group_skips *group = value;
     map_done_with(&group->queues, memory_table_free);
+    free(group->topic);
     free(group);
 }
 
@@ -226,6 +282,18 @@ static void forget_topic(struct broker *b, struct slice topic)
     }
 }
 
+/* An administrator has dealt with the loss. */
+static void forget_total(struct broker *b, struct slice topic, struct slice stored_as,
+                         int32_t queue_id, int64_t offset)
+{
+    struct group_skips *group =
+        map_get(&feature_skips(b)->groups, classes_group_name(b, stored_as));
+    (void)queue_id;
+    (void)offset;
+    if (group && group->topic && slice_eq(topic, slice_text(group->topic)))
+        group->total.messages = 0;
+}
+
 static err_t close_skips(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
@@ -239,4 +307,5 @@ const struct feature skips_feature = {
     .close = close_skips,
     .topic_deleted = forget_topic,
     .group_deleted = forget_group,
+    .offset_reset = forget_total,
 };

@@ -22,6 +22,21 @@ enum skip_verdict {
 void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group_queue *queue,
                      int64_t queue_offset, const struct read_result *result);
 
+/* Notes a message that mode share cannot deliver to the consumers that subscribe to it. */
+void skips_note_message(struct broker *b, const struct group_queue *queue, int64_t queue_offset);
+
+/* The messages that a group has skipped since the broker's start, or since its offsets were reset.
+ */
+struct skip_total {
+    int64_t messages;
+    int64_t first_ms, last_ms; /* Wall clock. */
+    bool is_exact;     /* In mode warn, it includes messages that no consumer subscribed to. */
+    const char *topic; /* Of the last one. */
+};
+
+/* Returns NULL if there is none. */
+const struct skip_total *skips_total(const struct broker *b, struct slice group);
+
 /* Judges a message that the group's consumer offset has passed. */
 enum skip_verdict skips_find(struct broker *b, const struct group_queue *queue,
                              int64_t queue_offset);

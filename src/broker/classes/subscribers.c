@@ -2,6 +2,7 @@
  * in mode reject, the senders of bare pops. Applies the modes warn and reject to them. */
 #include "broker/classes/classes_state.h"
 #include "base/memory_budget.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 
 #include "base/log.h"
@@ -338,6 +339,12 @@ static err_t read_subscription(const struct pop_header *header, struct subscript
     return e ? e : subscription_set_parse(header->subscription, out);
 }
 
+static bool accepts_any(const struct broker *b, struct slice group)
+{
+    enum subscription_consistency mode = classes_mode(b, group);
+    return mode == CONSISTENCY_WARN || mode == CONSISTENCY_SHARE || share_is_active(b, group);
+}
+
 err_t subscriber_from_proxy(struct classes *table, const struct call *call,
                             const struct pop_header *header, struct subscriber **out)
 {
@@ -349,8 +356,8 @@ err_t subscriber_from_proxy(struct classes *table, const struct call *call,
         struct subscription_set *set = NULL;
         err_t e = read_subscription(header, &set);
         *out = NULL;
-        if (err_code(e) == ERR_INVALID && classes_mode(table->broker, group) == CONSISTENCY_WARN) {
-            err_drop(e, "the client is not compared, and mode warn accepts it");
+        if (err_code(e) == ERR_INVALID && accepts_any(table->broker, group)) {
+            err_drop(e, "the client is not compared, and the group's mode accepts it");
             return NULL;
         }
         if (!set) return e;
@@ -361,6 +368,7 @@ err_t subscriber_from_proxy(struct classes *table, const struct call *call,
     note_pop(table, subscriber, call->conn, UNLISTED_LIFE_MS);
     bool must_check = is_new || subscriber->refused;
     err_t e = must_check ? check_subscriber(table, group, subscriber, is_new) : NULL;
+    if (is_new) share_begin_if_different(table, group, subscriber->set->id);
     if (!e) *out = subscriber;
     return e;
 }

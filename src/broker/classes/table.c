@@ -1,5 +1,6 @@
 /* The records of groups and their classes, and how they are found. */
 #include "broker/classes/classes_state.h"
+#include "broker/classes/share/share_state.h"
 #include "broker/feature.h"
 
 #include "codec/handle/pop_info.h"
@@ -152,6 +153,7 @@ void class_free(struct subscription_class *class)
     if (class->slot)
         map_remove(&group->table->broker->storage_names.stored, class_stored_as(class));
     class_free_matchers(class);
+    variants_done(class);
     map_done(&class->hosts);
     map_done(&class->lacking_peers);
     free(class->set);

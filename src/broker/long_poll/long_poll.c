@@ -15,6 +15,7 @@ enum {
     /* A request may wait for memory this long past its deadline. */
     MEMORY_GRACE_MS = 300,
     MEMORY_RETRY_MS = 50,
+    BLOCKED_RETRY_MS = 10,
 };
 
 /* --- the deadline --- */
@@ -198,6 +199,19 @@ static void wait_for_memory(struct long_poll *poll)
         pause_for(poll, MEMORY_RETRY_MS);
 }
 
+/* Even a request without time waits once, so that a client which repeats it does not spin. */
+static void wait_while_blocked(struct long_poll *poll)
+{
+    const struct broker *b = poll->broker;
+    bool has_time = !poll->was_blocked || tasks_mono_ms(b->tasks) < poll->deadline_ms;
+    poll->was_blocked = true;
+    pass_on(poll);
+    if (has_time && !poll->is_last_scan && !b->hold.holds_nothing)
+        pause_for(poll, BLOCKED_RETRY_MS);
+    else
+        long_poll_end(poll, LONG_POLL_EMPTY, NULL);
+}
+
 /* Meanwhile a request of another user may be able to take the messages. */
 static void wait_for_quota(struct long_poll *poll)
 {
@@ -238,6 +252,8 @@ void long_poll_wait(struct long_poll *poll, enum scan_result result)
         wait_for_quota(poll);
     } else if (result == SCAN_LACKS_MEMORY) {
         wait_for_memory(poll);
+    } else if (result == SCAN_BLOCKED) {
+        wait_while_blocked(poll);
     } else {
         assert(result == SCAN_MORE);
         pause_for(poll, 0);

@@ -18,6 +18,7 @@ enum scan_result {
     SCAN_COLD,         /* The last read needs the disk or the tier. */
     SCAN_LACKS_QUOTA,  /* There is a message, and `quota.must_wait` is set. */
     SCAN_LACKS_MEMORY, /* There is a message, and no memory for the reply. */
+    SCAN_BLOCKED,      /* There is a message, but another request or a write must deal with it. */
     SCAN_ANSWERED,     /* The scan has replied, so the request is only freed. */
     SCAN_DETACHED,     /* The kind ends or resumes the request itself, and may have freed it. */
 };
@@ -72,7 +73,7 @@ struct long_poll {
 
     bool is_reserved, is_resumed;
     bool is_last_scan; /* A wait has timed out or was ended. */
-    bool has_lacked_quota, has_lacked_memory;
+    bool has_lacked_quota, has_lacked_memory, was_blocked;
     struct quota_reader quota;
     struct waiter waiter;
     struct list_node in_line; /* See long_poll_line_up(). */

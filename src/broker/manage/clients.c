@@ -1,4 +1,4 @@
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/filters/filters.h"
 #include "broker/handlers.h"
 #include "broker/intake/incidents.h"
@@ -177,14 +177,15 @@ void handle_check_client(struct broker *b, struct call *call)
 }
 
 /* The ids of a group's consumers that take queues; a client that is connected twice for a moment counts once.
- * A member that asks gets those of its subscription class. */
-static void list_consumers(struct member_group *g, const struct member *asker, struct arena *arena,
-                           struct consumer_list *out)
+ * A member that asks gets those of its subscription class, and a collector only its own. */
+static void list_consumers(struct member_group *g, const struct member *asker, bool is_alone,
+                           struct arena *arena, struct consumer_list *out)
 {
     struct map seen = MAP_EMPTY;
     MEMBERS_EACH(g, node) {
         struct slice id = slice_text(MEMBER_OF(node)->client->id);
         if (asker && MEMBER_OF(node)->class_id != asker->class_id) continue;
+        if (is_alone && MEMBER_OF(node) != asker) continue;
         if (!member_takes_queues(MEMBER_OF(node)) || map_put(&seen, id, g)) continue;
         struct slice *item = arena_list_add(arena, (void **)&out->client_ids.items, &out->client_ids.count, sizeof *item);
         if (item) *item = id;
@@ -222,7 +223,10 @@ void handle_consumer_list(struct broker *b, struct call *call)
     struct arena arena = ARENA_EMPTY;
     struct consumer_list list = {.client_ids = {NULL, 0}};
     struct class_request sender = {.conn = call->conn, .group = h.consumer_group, .may_guess = true};
-    list_consumers(g, classes_find_member(b, &sender), &arena, &list);
+    const struct member *asker = classes_find_member(b, &sender);
+    /* On the VIP channel, the asker may be another member on that host. */
+    bool is_alone = asker && asker->client->conn == call->conn && share_elects_collector(b, asker);
+    list_consumers(g, asker, is_alone, &arena, &list);
     reply_bean(call, NULL, NULL, &consumer_list_bean, &list);
     arena_done(&arena);
 }

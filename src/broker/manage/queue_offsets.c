@@ -1,6 +1,6 @@
 #include "broker/accounts/access.h"
 #include "broker/breaks/stale_offsets.h"
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/half.h"
@@ -158,6 +158,8 @@ static const char *commit(struct broker *b, const struct call *call,
     /* A Java 4 push consumer keeps committing its old offset for 10 s. */
     if (call->oneway && known && known->last.was_reset) return "Offset has been previously reset";
     struct offset_use use = {call, h->consumer_group, {stored_as, h->topic, h->queue_id}, known, h->commit_offset};
+    if (!share_accepts_commit(b, call->conn, &(struct group_queue){stored_as, h->topic, h->queue_id}, h->commit_offset))
+        return "the offset is ignored: another consumer reads the queue";
     if (stale_offsets_ignore_commit(b, &use))
         return "the offset is ignored: it is from before the topic was deleted or the commit log lost its end";
     if (classes_is_tool(b, call->conn) && !members_find(&b->members, call->conn, h->consumer_group) &&

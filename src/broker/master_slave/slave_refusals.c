@@ -14,11 +14,12 @@ static bool refuse(struct call *call, int32_t code, const char *remark)
 }
 
 /* A slave has no subscription classes. It would answer every class with the first one's offsets. */
-static bool refuse_isolated_group(const struct broker *b, struct call *call)
+static bool refuse_isolated_group(struct broker *b, struct call *call)
 {
     if (!classes_is_isolated(b, frame_get(call->frame, SLICE("consumerGroup")))) return false;
     return refuse(call, RESPONSE_SERVICE_NOT_AVAILABLE,
-                  "a slave does not serve a group whose subscriptionConsistency is isolate");
+                  "a slave does not serve a group whose subscriptionConsistency is isolate, "
+                  "or whose consumers subscribe differently");
 }
 
 static bool refuse_as_slave(struct call *call)

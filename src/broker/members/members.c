@@ -30,9 +30,10 @@ const char *members_advice(const struct members *m, struct slice group,
     int32_t mode = mode_of(m, group);
     if (mode == CONSISTENCY_REJECT) return "the consumer is refused; correct its subscription";
     if (mode == CONSISTENCY_ISOLATE) return "each subscription is served as a class of its own";
+    if (mode == CONSISTENCY_SHARE) return "each message goes to a consumer that subscribes to it";
     snprintf(text, MEMBERS_ADVICE_MAX,
              "messages are skipped or left unconsumed; use the same subscription in the whole "
-             "group, or run: skylark admin group update %.*s --consistency isolate",
+             "group, or run: skylark admin group update %.*s --consistency share",
              SLICE_ARG(group));
     return text;
 }

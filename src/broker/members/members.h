@@ -51,6 +51,7 @@ struct member {
     int64_t seen_wall_ms;          /* of a producer's last heartbeat, for tools */
     int64_t joined_ms;             /* monotonic */
     int32_t fingerprint;           /* of its last full heartbeat of the second kind */
+    int64_t start_version;         /* the highest subscription version that it pulled with right after joining */
     bool outdated;                 /* it pulls by a newer subscription than the one it told */
     enum consume_type type;        /* of a consumer */
     enum message_model model;

@@ -154,7 +154,7 @@ static void answer(struct long_poll *request, enum long_poll_outcome outcome, er
         answer_notification(poll, outcome == LONG_POLL_FULL);
     } else if (outcome == LONG_POLL_FOUND) {
         answer_pop(poll, RESPONSE_SUCCESS);
-        if (poll->rest > 0 || poll->unfinished) wake_next(request);
+        if (poll->rest > 0 || poll->unfinished || poll->awaits_others) wake_next(request);
     } else if (outcome == LONG_POLL_FULL) {
         answer_pop(poll, RESPONSE_POLLING_FULL);
     } else {
@@ -176,7 +176,7 @@ static void begin_look(struct poll *poll)
     poll->scans = 0;
     poll->lacks_quota = false;
     poll->rest = 0;
-    poll->unfinished = poll->cold = poll->lacks_memory = poll->lacks_tier = poll->held_back = poll->awaits_peers = false;
+    poll->unfinished = poll->cold = poll->lacks_memory = poll->lacks_tier = poll->held_back = poll->awaits_peers = poll->awaits_others = false;
     poll->pop_ms = classes_pop_time(p->broker, poll->header->consumer_group,
                                     tasks_wall_ms(p->broker->tasks));
     if (!poll->header->order) poll->revive_queue = (int32_t)(p->next_revive_queue++ % (uint32_t)p->broker->cfg->broker.revive_queues);
@@ -294,6 +294,7 @@ static void begin(struct broker *b, struct call *call, struct pop_header *h, boo
     bool filtered = !notification || (b->cfg->broker.notify_filtered && h->exp_type.n && h->exp.n);
     if (!e && filtered) e = pop_filter_open(poll->header->topic, poll->header->exp_type, poll->header->exp, true, &poll->filter);
     if (!e) e = enter_class(poll);
+    if (!e && !notification && h->max_msg_nums && views_note(feature_pop(b), poll->header, call)) e = enter_class(poll);
     if (notification && h->client_id.n && err_code(e) == ERR_SUBSCRIPTION_MISSING) {
         err_drop(e, "the proxy pops next, and is asked for the subscription then");
         poll->messages = 1;
@@ -305,7 +306,6 @@ static void begin(struct broker *b, struct call *call, struct pop_header *h, boo
         refuse(call, notification, e);
         return;
     }
-    if (!notification && h->max_msg_nums) views_note(feature_pop(b), poll->header, call);
     if (classes_are_saved(b, poll->group)) {
         long_poll_run(&poll->request);
         return;

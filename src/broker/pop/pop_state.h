@@ -137,6 +137,7 @@ struct poll {
     bool lacks_tier;                 /* The scan has left out a queue, because the tier failed. */
     bool lacks_memory;               /* With `cold`: it is the memory budget that stops the scan. */
     bool lacks_quota;                /* With `cold`: it has found a message that its quota does not allow yet. */
+    bool awaits_others;              /* A queue continues with a message for another consumer. */
     bool awaits_peers;               /* a queue was left out: later_queues_must_wait() */
     err_t failed;                    /* the first check point that could not be stored */
     struct buf start_info, offset_info, count_info;
@@ -174,8 +175,9 @@ void poll_stored(struct poll *poll);
 enum scan_result poll_scan(struct poll *poll);
 
 /* --- views.c --- */
-/* A pop asks for something; that others of its group ask for something else is told once a minute. */
-void views_note(struct pop *p, const struct pop_header *h, const struct call *call);
+/* A pop asks for something; that others of its group ask for something else is told once a minute. In mode share, that gives the group
+ * classes, and the pop must be resolved again: it then returns true. */
+bool views_note(struct pop *p, const struct pop_header *h, const struct call *call);
 /* Returns the expression of the group's last pop of the topic, or NULL if none is remembered. */
 const char *views_expression(const struct pop *p, struct slice group, struct slice topic,
                              bool *out_sql);

@@ -1,5 +1,6 @@
 #include "broker/pop/pop_state.h"
 
+#include "broker/classes/share.h"
 #include "broker/classes/skips.h"
 #include "broker/resize/barrier/barrier.h"
 #include "broker/disk/catch_up.h"
@@ -282,8 +283,14 @@ static void read_some(struct poll *poll, const struct scanned *t, int32_t queue_
         .max_bytes = poll_memory_read_bytes(poll), .max_scan = SCAN_ENTRIES, .filter = pop_filter_begin(&poll->filter, t->kind != POP_NORMAL),
     };
     if (r.max_bytes > poll->request.quota.max_bytes) r.max_bytes = poll->request.quota.max_bytes;
+    struct share_read shared = {
+        b, poll->request.call->conn, {poll->header->consumer_group, r.topic, queue_id}, poll->header->topic,
+        .pops = true, .is_ordered = poll->header->order, .only_looks = poll->notification,
+    };
+    bool is_shared = share_begin_read(&shared, &r);
     if (poll->header->order) barrier_read(b, poll->header->consumer_group, &r, out);
     else store_read(b->store, &r, out);
+    if (is_shared) poll->awaits_others |= share_end_read(&shared, &r, out);
     if (!store_is_cold(b->store)) {
         retention_note_read(b, &(struct group_queue){poll->header->consumer_group, r.topic, queue_id}, offset, out);
         if (out->status != READ_FOUND || poll->notification) return;
@@ -823,6 +830,6 @@ enum scan_result poll_scan(struct poll *poll)
         poll->unfinished |= poll->cold;
         return SCAN_FOUND;
     }
-    if (!poll->cold) return poll->unfinished ? SCAN_MORE : SCAN_EMPTY;
+    if (!poll->cold) return poll->unfinished ? SCAN_MORE : poll->awaits_others ? SCAN_BLOCKED : SCAN_EMPTY;
     return poll->lacks_quota ? SCAN_LACKS_QUOTA : poll->lacks_memory ? SCAN_LACKS_MEMORY : SCAN_COLD;
 }

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/memory_budget.h"
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "codec/body/body_bridges.h"
 
 #include <stdlib.h>
@@ -14,6 +14,7 @@ enum { FRESH_MS = 60000, TELL_MS = 60000, VIEWS_MAX = 100000, KEY_MAX = 600 };
 struct view {
     char *expression;
     bool sql;
+    bool is_anonymous;               /* No heartbeat or proxy names the sender. */
     char from[ADDR_TEXT_MAX];
     int64_t seen_ms, told_ms;        /* mono; told 0: never */
 };
@@ -39,7 +40,8 @@ static void tell(struct pop *p, const struct pop_header *h, const struct view *v
     char advice[MEMBERS_ADVICE_MAX];
     struct slice group = classes_group_name(p->broker, h->consumer_group);
     /* In the other cases classes/subscribers.c compares whole subscriptions. */
-    if (h->client_id.n || classes_mode(p->broker, group) != CONSISTENCY_WARN) return;
+    enum subscription_consistency mode = classes_mode(p->broker, group);
+    if (h->client_id.n || (mode != CONSISTENCY_WARN && mode != CONSISTENCY_SHARE)) return;
     /* A rule is the one consumer of its group: another expression is an update of the rule. */
     if (slice_starts(group, SLICE(BRIDGE_RULE_GROUP_PREFIX))) return;
     p->broker->members.disagreements++;
@@ -49,33 +51,52 @@ static void tell(struct pop *p, const struct pop_header *h, const struct view *v
              members_advice(&p->broker->members, group, advice));
 }
 
-void views_note(struct pop *p, const struct pop_header *h, const struct call *call)
+static bool is_anonymous(struct pop *p, const struct pop_header *h, const struct call *call)
+{
+    return !h->client_id.n && !members_find(&p->broker->members, call->conn, h->consumer_group);
+}
+
+/* Only their filters show that HTTP consumers, or those of a Java proxy, differ from the others. */
+static bool begin_sharing(struct pop *p, const struct pop_header *h, const struct call *call, const struct view *v)
+{
+    if (classes_mode(p->broker, classes_group_name(p->broker, h->consumer_group)) != CONSISTENCY_SHARE) return false;
+    if (!v->is_anonymous && !is_anonymous(p, h, call)) return false;
+    struct class_filter previous = {h->topic, v->sql ? SLICE("SQL92") : SLICE("TAG"), slice_text(v->expression)};
+    share_note_other_filter(p->broker, h->consumer_group, v->is_anonymous ? &previous : NULL);
+    return true;
+}
+
+bool views_note(struct pop *p, const struct pop_header *h, const struct call *call)
 {
     char key[KEY_MAX], from[ADDR_TEXT_MAX];
     size_t n = h->consumer_group.n + 1 + h->topic.n;
     struct slice expression = slice_trim(h->exp.n ? h->exp : SLICE("*"));
     int64_t now = tasks_mono_ms(p->broker->tasks);
-    if (n > sizeof key) return;
+    if (n > sizeof key) return false;
     memcpy(key, h->consumer_group.p, h->consumer_group.n);
     key[h->consumer_group.n] = 0;
     memcpy(key + h->consumer_group.n + 1, h->topic.p, h->topic.n);
     struct view *v = map_get(&p->views, slice_of(key, n));
     if (v && slice_eq(slice_text(v->expression), expression)) {
         v->seen_ms = now;
-        return;
+        return false;
     }
-    if (expression.n > KEY_MAX && memory_level(MEMORY_TABLES, expression.n) >= MEMORY_HALF) return;
+    if (expression.n > KEY_MAX && memory_level(MEMORY_TABLES, expression.n) >= MEMORY_HALF) return false;
+    bool differs = v && now - v->seen_ms < FRESH_MS;
     if (!v && p->views.count >= VIEWS_MAX) views_done(p);   /* it begins anew */
     if (!v) {
         v = must_zero(sizeof *v);
         map_put(&p->views, slice_of(key, n), v);
-    } else if (now - v->seen_ms < FRESH_MS && (!v->told_ms || now - v->told_ms >= TELL_MS)) {
+    } else if (differs && (!v->told_ms || now - v->told_ms >= TELL_MS)) {
         tell(p, h, v, expression, addr_format(rpc_conn_remote(call->conn), from));
         v->told_ms = now;
     }
+    bool has_begun = differs && begin_sharing(p, h, call, v);
     v->seen_ms = now;
     v->sql = h->exp.n && !subscription_is_tag(h->exp_type);
+    v->is_anonymous = is_anonymous(p, h, call);
     set(v, expression, call);
+    return has_begun;
 }
 
 const char *views_expression(const struct pop *p, struct slice group, struct slice topic,

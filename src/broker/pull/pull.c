@@ -1,6 +1,7 @@
 #include "broker/resize/barrier/barrier.h"
 #include "broker/breaks/breaks.h"
 #include "broker/breaks/stale_offsets.h"
+#include "broker/classes/share.h"
 #include "broker/classes/skips.h"
 #include "broker/disk/catch_up.h"
 #include "broker/disk/cold_control.h"
@@ -31,6 +32,8 @@
 #include <stdlib.h>
 
 enum { ENTRY_BYTES = 20, SCAN_ENTRIES_MAX = 65536 };
+/* A pull that stands before another consumer's message looks again after this time. */
+enum { COPY_WAIT_MS = 5, BLOCKED_WAIT_MS = 100 };
 
 /* A pull that waits for messages. Everything it needs is copied: the bytes of its request are gone. */
 struct held_pull {
@@ -41,6 +44,7 @@ struct held_pull {
     enum read_status status;
     int64_t min_offset, max_offset;
     bool far_behind;
+    bool lacks_turn;                 /* Another consumer reads the queue, so this pull only waits. */
     int32_t forbidden;               /* Goes with the error of a scan. */
     uint64_t class_id;               /* its sender's subscription class when it came */
     int64_t deleted_ms;              /* breaks_deleted_ms() of its topic when it came */
@@ -186,20 +190,24 @@ static int64_t read_for(struct broker *b, const struct pull_header *h, struct sl
         .filter = pull_filter_begin(filter),
     };
     struct group_queue queue = {name, h->topic, h->queue_id};
-    bool is_barred = false;
+    struct share_read shared = {b, quota->call->conn, queue, .lacks_filter = filter->is_guess};
+    bool is_shared = share_begin_read(&shared, &r), is_barred = false;
     if (barrier_covers_pull(b, &queue)) {
         is_barred = barrier_read(b, name, &r, out);
     } else {
         store_read(b->store, &r, out);
         if (pair_is_slave(b)) keep_offset_on_slave(b, offset, out);
     }
+    bool is_stuck = is_shared && share_end_read(&shared, &r, out);
+    filter->enough |= is_shared; /* Such a read looks at each record. */
     if (!store_is_cold(b->store)) retention_note_read(b, &queue, offset, out);
     skips_note_read(b, quota->call->conn, &queue, offset, out);
+    if (is_stuck) return tasks_mono_ms(b->tasks) + (shared.is_blocked ? BLOCKED_WAIT_MS : COPY_WAIT_MS);
     return is_barred ? tasks_mono_ms(b->tasks) + BARRIER_PULL_WAIT_MS : INT64_MAX;
 }
 
 /* Where the group had better pull the next time: one that is far behind reads what only the disk has, and a slave may do that for it. */
-static int64_t best_broker(const struct broker *b, const struct group *group, bool far_behind)
+static int64_t best_broker(struct broker *b, const struct group *group, bool far_behind)
 {
     if (!b->cfg->broker.slave_read || !group) return 0;
     if (far_behind && classes_is_isolated(b, group->config.name)) return 0; /* slaves refuse it */
@@ -379,8 +387,12 @@ static err_t scan_held(struct long_poll *request, enum scan_result *out)
     bool is_same_class = class_of(b, request->call, h) == held->class_id;
     err_t e = is_same_class ? check_pull(b, request->call, h, &held->forbidden, &group, &topic, &name) : NULL;
     if (e) return e;
-    /* It may have skipped messages by the filter of its former class, or its offset needs a new check. */
-    if (!is_same_class || breaks_deleted_ms(b, h->topic) != held->deleted_ms) {
+    struct group_queue queue = {name, h->topic, h->queue_id};
+    if (held->lacks_turn) {
+        redirect(b, request->call, h, RESPONSE_PULL_NOT_FOUND, held->offset);
+        *out = SCAN_ANSWERED;
+    } else if (!is_same_class || !share_has_turn(b, request->call->conn, &queue) || breaks_deleted_ms(b, h->topic) != held->deleted_ms) {
+        /* It may have skipped messages by the filter of its former class, or its offset needs a new check. */
         redirect(b, request->call, h, RESPONSE_PULL_RETRY_IMMEDIATELY, h->queue_offset);
         *out = SCAN_ANSWERED;
     } else if (h->sys_flag & PULL_HAS_SUBSCRIPTION) {
@@ -408,7 +420,9 @@ static void answer_held(struct long_poll *request, enum long_poll_outcome outcom
         .far_behind = held->far_behind,
     };
     assert(e || outcome == LONG_POLL_EMPTY);
-    if (!e) {
+    if (!e && held->lacks_turn) {
+        redirect(b, call, held->header, RESPONSE_PULL_NOT_FOUND, held->offset);
+    } else if (!e) {
         answer(b, call, held->header, stored_as(b, call, held->header), &r);
     } else if (outcome == LONG_POLL_THROTTLED && tasks_mono_ms(b->tasks) != call->begun_ms) {
         reply_pull(b, call, held->header, RESPONSE_PULL_RETRY_IMMEDIATELY, err_text(e), &r);
@@ -440,7 +454,8 @@ static int64_t free_slots(const struct long_poll *request)
 static void park(struct long_poll *request)
 {
     const struct held_pull *held = held_of(request);
-    hold_wait(&request->broker->hold, &request->waiter, held->header->topic, held->header->queue_id, held->offset, request->deadline_ms);
+    if (held->lacks_turn) hold_park(&request->broker->hold, &request->waiter, request->deadline_ms);
+    else hold_wait(&request->broker->hold, &request->waiter, held->header->topic, held->header->queue_id, held->offset, request->deadline_ms);
 }
 
 static const struct long_poll_kind pulls = {
@@ -448,9 +463,7 @@ static const struct long_poll_kind pulls = {
     .scan = scan_held, .answer = answer_held, .free = held_pull_free, .kept_bytes = kept_bytes, .free_slots = free_slots, .park = park,
 };
 
-/* Takes a filter that came with the pull. If `r` has a message, the pull waits for its quota. */
-static void hold_pull(struct broker *b, struct call *call, const struct pull_header *h,
-                      struct slice name, struct pull_filter *filter, struct read_result *r, int64_t latest_ms)
+static struct held_pull *held_pull_new(struct broker *b, struct call *call, const struct pull_header *h, int64_t latest_ms)
 {
     int64_t wait_ms = b->cfg->broker.long_polling ? h->suspend_timeout_millis : b->cfg->broker.short_polling_ms;
     if (wait_ms > HOLD_MAX_MS) wait_ms = HOLD_MAX_MS;
@@ -463,6 +476,14 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
     held->class_id = class_of(b, call, h);
     held->deleted_ms = breaks_deleted_ms(b, h->topic);
     held->filter = PULL_FILTER_EMPTY;
+    return held;
+}
+
+/* Takes a filter that came with the pull. If `r` has a message, the pull waits for its quota. */
+static void hold_pull(struct broker *b, struct call *call, const struct pull_header *h,
+                      struct slice name, struct pull_filter *filter, struct read_result *r, int64_t latest_ms)
+{
+    struct held_pull *held = held_pull_new(b, call, h, latest_ms);
     if (h->sys_flag & PULL_HAS_SUBSCRIPTION) {
         held->filter = *filter;
         if (filter->by_retry) held->filter.group = topic_name_group(held->header->topic);   /* it borrowed from the request */
@@ -541,6 +562,7 @@ static void commit_offset(struct broker *b, const struct call *call, const struc
                           struct slice name)
 {
     if (!commits(h)) return;
+    if (!share_accepts_commit(b, call->conn, &(struct group_queue){name, h->topic, h->queue_id}, h->commit_offset)) return;
     /* The pull's own offset is valid, and so is any before it. */
     if (rarely(h->commit_offset > h->queue_offset)) {
         const struct queue_offsets *known = offsets_of_queue(b->offsets, h->topic, name, h->queue_id);
@@ -568,7 +590,7 @@ static bool hold_back(struct broker *b, struct call *call, const struct pull_hea
 }
 
 static void pull(struct broker *b, struct call *call, const struct pull_header *h,
-                 struct slice name, struct pull_filter *filter)
+                 struct slice name, struct pull_filter *filter, int64_t wait_ms)
 {
     struct read_result r;
     commit_offset(b, call, h, name);
@@ -576,6 +598,7 @@ static void pull(struct broker *b, struct call *call, const struct pull_header *
     struct quota_reader quota = {b, call, h->topic, h->consumer_group};
     int64_t latest_ms = read_for(b, h, name, h->queue_offset, filter, &quota, &r);
     if (hold_back(b, call, h)) return;
+    if (wait_ms < HOLD_MAX_MS && latest_ms > tasks_mono_ms(b->tasks) + wait_ms) latest_ms = tasks_mono_ms(b->tasks) + wait_ms;
     struct catch_up_reader reader = {h->consumer_group, h->topic, h->queue_id};
     if (!quota_reader_is_throttled(&quota)) catch_up_note_read(b, call, &reader, &r);
     if (disk_again(b, call)) return;
@@ -603,6 +626,32 @@ static bool answer_other_offset(struct broker *b, struct call *call, const struc
            answer_rewind(b, call, h, name);
 }
 
+static void wait_for_turn(struct broker *b, struct call *call, const struct pull_header *h,
+                          struct slice name, const struct pull_turn *turn)
+{
+    struct class_request sender = sender_of(call, h);
+    if (commits(h) && classes_rewind_offset(b, &sender, h->commit_offset, false) < 0)
+        commit_offset(b, call, h, name);
+    int64_t wait_ms = h->sys_flag & PULL_MAY_WAIT ? turn->wait_ms : 0;
+    struct held_pull *held = held_pull_new(b, call, h, tasks_mono_ms(b->tasks) + wait_ms);
+    held->lacks_turn = true;
+    held->offset = turn->offset;
+    held->status = READ_OFFSET_AT_END;
+    err_t e = long_poll_reserve(&held->request);
+    if (e) long_poll_end(&held->request, LONG_POLL_FAILED, e);
+    else long_poll_wait(&held->request, SCAN_EMPTY);
+}
+
+static void pull_in_turn(struct broker *b, struct call *call, const struct pull_header *h,
+                         struct slice name, struct pull_filter *filter)
+{
+    struct group_queue queue = {name, h->topic, h->queue_id};
+    struct pull_turn turn = share_take_turn(b, call->conn, &queue, h->queue_offset);
+    if (!turn.may_read) wait_for_turn(b, call, h, name, &turn);
+    else if (turn.offset != h->queue_offset) redirect(b, call, h, RESPONSE_PULL_RETRY_IMMEDIATELY, turn.offset);
+    else if (!answer_other_offset(b, call, h, name)) pull(b, call, h, name, filter, turn.wait_ms);
+}
+
 /* Hands out messages of one queue from an offset on, or waits for them. Facts: docs/internals/protocol/remoting.md A7 */
 void handle_pull(struct broker *b, struct call *call)
 {
@@ -617,7 +666,6 @@ void handle_pull(struct broker *b, struct call *call)
     if (!e) e = check_pull(b, call, &h, &forbidden, &group, &topic, &name);
     if (!e) e = pull_filter_open(b, call, &h, group, &filter, &forbidden);
     if (e) refuse(b, call, &h, forbidden, e);
-    else if (!answer_other_offset(b, call, &h, name))
-        pull(b, call, &h, name, &filter);
+    else pull_in_turn(b, call, &h, name, &filter);
     pull_filter_done(&filter);
 }

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/breaks/breaks.h"
+#include "broker/classes/share.h"
 #include "broker/feature.h"
 #include "broker/filters/filters.h"
 #include "codec/stored/properties.h"
@@ -86,6 +87,13 @@ static err_t no_filter(const struct subscription *s)
     return e;
 }
 
+/* Returns whether all consumers of the group have one set of offsets, and may differ. */
+static bool is_tolerant(const struct broker *b, struct slice group)
+{
+    enum subscription_consistency mode = classes_mode(b, group);
+    return mode == CONSISTENCY_WARN || mode == CONSISTENCY_SHARE || share_is_unsplit(b, group);
+}
+
 /* The Java client raises its subscription's version at a rebalance, and can skip the heartbeat that
  * declares it. The expression may have changed too, so the known one must not filter. Clients check
  * tags themselves, but not SQL92. In the modes isolate and reject, a client with other tags would
@@ -94,7 +102,19 @@ static bool may_serve_unfiltered(struct broker *b, const struct pull_header *h,
                                  const struct subscription *known)
 {
     return subscription_is_tag(known->type) && subscription_is_tag(h->expression_type) &&
-           classes_mode(b, h->consumer_group) == CONSISTENCY_WARN;
+           is_tolerant(b, h->consumer_group);
+}
+
+/* A Java client always skips that heartbeat if its first rebalance meets the heartbeats of its
+ * start, and the next one comes up to 30 s later. Its expression is still the one that it has just
+ * declared, so the version that it pulls with right after joining counts as declared. */
+static bool is_version_of_start(struct broker *b, struct member *member, int64_t version)
+{
+    enum { START_MS = 5000 };
+    if (!member || member->client->language != LANGUAGE_JAVA) return false;
+    if (tasks_mono_ms(b->tasks) - member->joined_ms < START_MS && version > member->start_version)
+        member->start_version = version;
+    return version <= member->start_version;
 }
 
 /* Java 4 and Go send no heartbeat when they connect again, as after a proxy's crash. libskylark
@@ -107,7 +127,7 @@ static bool awaits_heartbeat(struct broker *b, const struct call *call, const st
     return age_ms >= 0 && age_ms < FIRST_HEARTBEAT_MS &&
            !members_client_of(&b->members, rpc_conn_id(call->conn)) &&
            offsets_find(b->offsets, h->topic, h->consumer_group) &&
-           classes_mode(b, h->consumer_group) == CONSISTENCY_WARN &&
+           is_tolerant(b, h->consumer_group) &&
            !groups_is_read_forbidden(b->groups, h->consumer_group, h->topic);
 }
 
@@ -129,11 +149,15 @@ static err_t open_known(struct broker *b, const struct call *call, const struct 
                         struct pull_filter *out, int32_t *forbidden)
 {
     struct member_group *members = members_consumers(&b->members, h->consumer_group);
+    out->is_guess = true;
     if (!members && awaits_heartbeat(b, call, h) && open_saved(b, h, out)) return NULL;
     if (!members) return err_new(ERR_SUBSCRIPTION_MISSING, "the consumer's group info not exist" SEE_FAQ);
-    bool isolates = classes_mode(b, h->consumer_group) == CONSISTENCY_ISOLATE;
+    enum subscription_consistency mode = classes_mode(b, h->consumer_group);
+    bool isolates = mode == CONSISTENCY_ISOLATE;
     struct class_request sender = {call->conn, h->consumer_group, h->client_id, .queue_id = 0};
-    const struct member *one = isolates ? classes_find_member(b, &sender) : NULL;
+    /* Broadcasting consumers have no classes, and nothing to share. */
+    bool is_own = isolates || (mode == CONSISTENCY_SHARE && members->model == MODEL_BROADCASTING);
+    struct member *one = is_own ? classes_find_member(b, &sender) : NULL;
     *forbidden = FORBIDDEN_BROADCAST;
     if (!group->config.consume_broadcast_enable && (one ? one->model : members->model) == MODEL_BROADCASTING)
         return err_new(ERR_NO_PERMISSION, "the consumer group[%.*s] can not consume by broadcast way", SLICE_ARG(h->consumer_group));
@@ -141,13 +165,17 @@ static err_t open_known(struct broker *b, const struct call *call, const struct 
     if (groups_is_read_forbidden(b->groups, h->consumer_group, h->topic))
         return err_new(ERR_NO_PERMISSION, "the consumer group[%.*s] is forbidden for topic[%.*s]", SLICE_ARG(h->consumer_group), SLICE_ARG(h->topic));
     *forbidden = 0;
-    const struct interest *x = isolates ? members_own_interest(members, one, h->topic) : members_interest(members, h->topic);
+    bool is_declared = one && one->subscribed;
+    bool takes_newest = !is_declared && (!isolates || share_is_unsplit(b, h->consumer_group));
+    const struct interest *x = takes_newest ? members_interest(members, h->topic) : members_own_interest(members, one, h->topic);
     if (!x) return err_new(ERR_SUBSCRIPTION_MISSING, "the consumer's subscription not exist" SEE_FAQ);
     if (x->subscription.version < h->sub_version) {
         members_outdated(&b->members, call->conn, h->consumer_group);
         if (may_serve_unfiltered(b, h, &x->subscription)) return NULL;
-        return err_new(ERR_SUBSCRIPTION_OLD, "the consumer's subscription not latest");
+        if (!is_version_of_start(b, members_find(&b->members, call->conn, h->consumer_group), h->sub_version))
+            return err_new(ERR_SUBSCRIPTION_OLD, "the consumer's subscription not latest");
     }
+    out->is_guess = takes_newest;
     if (subscription_is_tag(x->subscription.type)) {
         take_codes(&x->subscription, out);
         return NULL;

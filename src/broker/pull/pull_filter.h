@@ -26,6 +26,7 @@ struct pull_filter {
     struct read_filter read;
     int64_t work;                    /* in one read: bytes of properties times parts of the expression */
     bool enough;
+    bool is_guess;                   /* The broker does not know the sender's own filter. */
 };
 
 #define PULL_FILTER_EMPTY ((struct pull_filter){.all = true, .arena = ARENA_EMPTY})

@@ -239,6 +239,8 @@ static void check_shares(struct diagnosis *diagnosis, const struct examined_topi
     size_t queues = topic->surveyed->route_queues;
     size_t consumers = diagnosis->scope.consumers;
     if (!queues || history_has_overlap(diagnosis)) return;
+    /* A collector lists queues that it does not read, and not all members have every topic. */
+    if (diagnosis->scope.class && diagnosis->scope.class->variants.count > 1) return;
     if (consumers <= queues) {
         check_evenness(diagnosis, topic);
     } else if (findings_add(diagnosis, CAUSE_CONSUMERS_WITHOUT_QUEUE,

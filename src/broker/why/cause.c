@@ -38,7 +38,30 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
         {.name = "inconsistent_subscriptions",
          .remedy_name = "isolate_subscriptions",
          .remedy = "Give all of them the same subscriptions, or serve each its own with "
-                   "'skylark admin group update {group} --consistency isolate'"},
+                   "'skylark admin group update {group} --consistency share'"},
+    [CAUSE_SUBSCRIPTIONS_UNSERVED] =
+        {.name = "subscriptions_unserved",
+         .remedy_name = "isolate_subscriptions",
+         .remedy = "Give all of them the same subscriptions. To skip nothing meanwhile, run "
+                   "'skylark admin group update {group} --consistency isolate'; messages that "
+                   "several versions subscribe to then reach each"},
+    [CAUSE_SUBSCRIBED_MESSAGES_SKIPPED] =
+        {.name = "subscribed_messages_skipped",
+         .remedy_name = "reset_offset",
+         .remedy = "Once all consumers subscribe alike, go back to a time before these messages "
+                   "were sent with 'skylark admin group reset-offset {group} {topic} --to TIME'. "
+                   "That also repeats the other messages since then",
+         .outside_lag = true},
+    [CAUSE_SUBSCRIPTIONS_SHARED] = {.name = "subscriptions_differ",
+                                    .remedy_name = "none",
+                                    .remedy = "That is normal during a deployment; 'skylark admin "
+                                              "group classes {group}' lists them",
+                                    .notice = true},
+    [CAUSE_CLASS_REPLACED] = {.name = "class_replaced",
+                              .remedy_name = "none",
+                              .remedy = "If no deployment has replaced that subscription, start "
+                                        "its consumer",
+                              .notice = true},
     [CAUSE_TOPIC_MISSING] =
         {.name = "topic_missing",
          .remedy_name = "correct_or_create_topic",

@@ -5,6 +5,7 @@
 #include "broker/bridges/bridges.h"
 #include "broker/classes/classes.h"
 #include "broker/progress/readers.h"
+#include "broker/why/differences.h"
 #include "broker/why/group_causes.h"
 #include "broker/why/pending.h"
 #include "broker/why/consumer_settings.h"
@@ -247,6 +248,11 @@ static void check_class(struct diagnosis *diagnosis, const struct class_report *
         if (!diagnosis->online) diagnosis->online = diagnosis->scope.online;
     }
     findings_set_topic(diagnosis, (struct slice){NULL, 0});
+    if (!classes_adds_to_lag(diagnosis->broker, class->stored_as)) {
+        differences_report_replaced(diagnosis, class);
+        return;
+    }
+    differences_check_variants(diagnosis, class);
     check_class_members(diagnosis, class);
     allocation_check_consumers(diagnosis);
     for (size_t i = 0; i < class->filters.count; i++) {
@@ -379,6 +385,7 @@ void diagnosis_run(struct diagnosis *diagnosis)
     consumer_settings_check_group(diagnosis);
     check_dead_letters(diagnosis);
     failures_check_group(diagnosis);
+    differences_check_losses(diagnosis);
     if (diagnosis->proxied && diagnosis->lag) diagnosis->unchecked[UNCHECKED_GRPC] = true;
     findings_sort(diagnosis);
 }

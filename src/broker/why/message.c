@@ -280,7 +280,8 @@ static const struct class_report *choose_class(struct quest *q, const struct mes
     if (classes_mode(q->broker, q->group) != CONSISTENCY_ISOLATE) return NULL;
     classes_report(q->broker, q->group, &q->answer.arena, &list);
     for (size_t i = 0; i < list.classes.count; i++) {
-        const struct class_report *class = &list.classes.items[i];
+        struct class_report *class = &list.classes.items[i];
+        verdict_choose_variant(q->broker, class, q->topic, m);
         int rank = rank_class(q, class, m);
         bool subscribes = false;
         for (size_t k = 0; k < class->filters.count; k++)

@@ -1,5 +1,6 @@
 #include "broker/why/running_info.h"
 
+#include "broker/classes/share.h"
 #include "broker/why/consumer_settings.h"
 
 enum { STRATEGY_NAME_MAX_BYTES = 200 };
@@ -73,6 +74,8 @@ static bool add_queue(const struct client_queue *queue, struct surveyed_consumer
     if (!queue->queue.topic.n) return false;
     struct surveyed_topic *topic = map_get(&survey->topics, queue->queue.topic);
     if (!topic || queue->state.dropped) return true;
+    if (share_only_waits(survey->broker, survey->group, consumer->conn_id, &queue->queue))
+        return true;
     struct held_queue *held = arena_list_add(&survey->arena, (void **)&topic->held.items,
                                              &topic->held.count, sizeof *held);
     if (!held) return false;

@@ -277,7 +277,9 @@ static void add_readers(struct story *s, struct slice group)
         classes_report(s->broker, group, &s->texts.arena, &list);
     if (!list.classes.count) add_reader(s, reader, NULL);
     for (size_t i = 0; i < list.classes.count; i++) {
-        const struct class_report *class = &list.classes.items[i];
+        struct class_report *class = &list.classes.items[i];
+        if (s->copies.count)
+            verdict_choose_variant(s->broker, class, s->header->topic, &s->copies.items[0].message);
         if (list.classes.count > 1) reader.class_id = class->id;
         reader.class_joined_ms = verdict_class_joined_ms(s->broker, &list, class);
         if (class_subscribes(class, s->header->topic)) add_reader(s, reader, class);

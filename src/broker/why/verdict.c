@@ -230,6 +230,22 @@ bool verdict_open(struct broker *b, struct slice group, const struct class_repor
     return true;
 }
 
+void verdict_choose_variant(struct broker *b, struct class_report *class, struct slice topic,
+                            const struct message *m)
+{
+    struct class_report one = *class;
+    bool matches = false;
+    for (size_t i = 0; !matches && i < class->variants.count; i++) {
+        struct verdict_filter filter;
+        one.filters.items = class->variants.items[i].filters.items;
+        one.filters.count = class->variants.items[i].filters.count;
+        if (!verdict_open(b, classes_group_name(b, class->stored_as), &one, topic, &filter)) continue;
+        matches = verdict_matches(&filter, m);
+        verdict_close(&filter);
+        class->filters = one.filters;
+    }
+}
+
 void verdict_close(struct verdict_filter *x)
 {
     filter_free(x->sql);

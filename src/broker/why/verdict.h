@@ -18,6 +18,10 @@ struct verdict_filter {
  * for the topic; otherwise call verdict_close() within the same loop iteration. */
 bool verdict_open(struct broker *b, struct slice group, const struct class_report *class,
                   struct slice topic, struct verdict_filter *out);
+/* In mode share, gives the class the filters of a variant that subscribes to the message, or else
+ * of the last one that has the topic. */
+void verdict_choose_variant(struct broker *b, struct class_report *class, struct slice topic,
+                            const struct message *m);
 void verdict_close(struct verdict_filter *x);
 bool verdict_matches(const struct verdict_filter *x, const struct message *m);
 bool verdict_matches_all(const struct verdict_filter *x);

@@ -7,7 +7,7 @@ block_end='# END skylark cluster init: put your own settings below. They overrid
 cluster_keys='tls.*|useTLS|etcd.*|authentication.*|authorization.*|initAuthenticationUser'
 cluster_keys="$cluster_keys|innerClient.*|securityReportOnly|bindAddress|brokerIP[12]|namesrvAddr"
 cluster_keys="$cluster_keys|listenPort|haListenPort|grpcServerPort|remotingListenPort|onePort"
-cluster_keys="$cluster_keys|remotingAccessAddr|brokerRole|brokerId|subscriptionConsistency"
+cluster_keys="$cluster_keys|remotingAccessAddr|brokerRole|brokerId"
 cluster_keys="$cluster_keys|brokerName|brokerClusterName|metricsExporterType|metricsPromExporterHost"
 cluster_keys="$cluster_keys|consoleAllowedHosts|proxyEnable|proxyName"
 # These describe one machine, so a single server does not pass them on.

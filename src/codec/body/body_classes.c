@@ -21,6 +21,13 @@ static const struct bean_field queue_rows[] = {
 };
 static const struct bean queue_bean = BEAN(struct class_queue, queue_rows, NULL);
 
+static const struct bean_field variant_rows[] = {
+    ROW(class_variant, collector, "collector", text, NULL),
+    ROW(class_variant, consumers, "consumers", i64, NULL),
+    ROW(class_variant, filters, "subscriptions", list, &class_filter_bean),
+};
+static const struct bean variant_bean = BEAN(struct class_variant, variant_rows, NULL);
+
 static const struct bean_field report_rows[] = {
     ROW(class_report, age_ms, "ageMillis", i64, NULL),
     ROW(class_report, clients, "clients", texts, NULL),
@@ -35,6 +42,7 @@ static const struct bean_field report_rows[] = {
     ROW(class_report, stored_as, "storedAs", text, NULL),
     ROW(class_report, filters, "subscriptions", list, &class_filter_bean),
     ROW(class_report, successors, "successors", texts, NULL),
+    ROW(class_report, variants, "variants", list, &variant_bean),
 };
 static const struct bean report_bean = BEAN(struct class_report, report_rows, NULL);
 

@@ -29,12 +29,20 @@ struct class_queue {
     int64_t in_flight; /* popped and not acknowledged */
 };
 
+/* In mode share, one of the subscriptions that share the offsets of a class. */
+struct class_variant {
+    BEAN_LIST(struct class_filter) filters;
+    int64_t consumers;
+    struct slice collector; /* the id of its member that pulls all queues; may be empty */
+};
+
 struct class_report {
     struct slice id;        /* 16 hex digits, the same on every broker */
     struct slice stored_as; /* the group name under which this broker keeps the class's offsets */
     BEAN_LIST(struct class_filter) filters;
-    BEAN_LIST(struct slice) clients;    /* ids of its members, including those of proxies */
-    BEAN_LIST(struct slice) successors; /* ids of the classes that get its pending retries */
+    BEAN_LIST(struct class_variant) variants; /* `filters` is their union */
+    BEAN_LIST(struct slice) clients;          /* ids of its members, including those of proxies */
+    BEAN_LIST(struct slice) successors;       /* ids of the classes that get its pending retries */
     BEAN_LIST(struct slice) heirs; /* ids of the classes that get its backlog once it is gone */
     bool lacks_heir;               /* a message waits because no class can be its heir */
     BEAN_LIST(struct class_queue) queues;
@@ -56,10 +64,10 @@ struct class_drop_count {
 
 struct class_list {
     struct slice group;
-    struct slice consistency; /* "warn", "reject" or "isolate" */
+    struct slice consistency; /* "warn", "reject", "isolate" or "share" */
     bool set_for_group;       /* the mode is the group's own, not the broker's default */
     int32_t limit;            /* maxSubscriptionClasses */
-    BEAN_LIST(struct class_report) classes; /* empty unless the mode is or was isolate */
+    BEAN_LIST(struct class_report) classes; /* in mode share, only while consumers differ */
     struct class_drop_count drop;
 };
 

@@ -40,8 +40,10 @@ static const char *with_id(const char *before, const char *id, const char *after
 /* Member `slot` commits offset 0, so that its class has a lag. */
 static void send_and_commit(struct team *t, int broker, int slot)
 {
-    struct send_header send = {
-        .producer_group = SLICE("P"), .topic = SLICE("T"), .default_topic = SLICE("TBW102")};
+    struct send_header send = {.producer_group = SLICE("P"),
+                               .topic = SLICE("T"),
+                               .default_topic = SLICE("TBW102"),
+                               .properties = SLICE("TAGS\1shipped\2")};
     struct update_offset_header commit = {.consumer_group = SLICE("G"), .topic = SLICE("T")};
     struct caller *c = t->members[slot].links[broker];
     answer_free(caller_call(c, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &send, SLICE("x")));
@@ -239,7 +241,7 @@ TEST(class_admin, a_class_with_a_member_on_one_broker_is_dropped_on_none)
 TEST(class_admin, brokers_with_different_modes_and_unknown_groups_are_reported)
 {
     struct team *t = team_start(2, 1, NULL);
-    team_admin(t, "group classes G", ADMIN_FINE, "consistency warn\nsetForGroup false\n");
+    team_admin(t, "group classes G", ADMIN_FINE, "consistency share\nsetForGroup false\n");
     team_admin(t, "group update G --consistency reject --broker 10.0.0.3:10911", ADMIN_FINE, "");
     team_admin(t, "group classes G", ADMIN_FINE, "10.0.0.3:10911 has consistency reject instead");
     team_admin(t, "group classes Typo", ADMIN_FAILED, "\"Typo\" does not exist");

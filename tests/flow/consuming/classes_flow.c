@@ -745,9 +745,9 @@ TEST(classes, the_warning_names_the_command_that_cures_the_group_and_the_cure_la
 {
     classes_watch_log();
     struct two_classes s = start_two("subscriptionConsistency=warn", "A:x", "A:y");
-    classes_expect_log("skylark admin group update G --consistency isolate");
+    classes_expect_log("skylark admin group update G --consistency share");
     EXPECT_EQ(classes_set_mode(s.f, "sometimes"), RESPONSE_SYSTEM_ERROR);
-    EXPECT_EQ(classes_set_mode(s.f, "isolate"), RESPONSE_SUCCESS);
+    EXPECT_EQ(classes_set_mode(s.f, "share"), RESPONSE_SUCCESS);
     send_x_and_y(s.f);
     EXPECT_GETS(&s.x, "x0 x1");
     EXPECT_GETS(&s.y, "y0 y1");

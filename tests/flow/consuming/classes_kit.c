@@ -175,9 +175,9 @@ static void poll_queue(struct class_consumer *c, const char *topic, int32_t queu
         EXPECT(pulls < PULLS_MAX);
         header.queue_offset = *offset;
         struct pulled pulled = flow_pull_header(c->flow, &header);
-        if (pulled.code == RESPONSE_PULL_NOT_FOUND) break;
         receive(c, &pulled);
         *offset = pulled.next;
+        if (pulled.code == RESPONSE_PULL_NOT_FOUND) break;
     }
     commit(c, topic, queue_id, *offset);
 }

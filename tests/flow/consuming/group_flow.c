@@ -158,7 +158,7 @@ TEST(group, a_queue_stays_locked_over_a_clean_stop_for_its_owner_to_go_on)
 
 TEST(group, the_newest_subscription_of_its_members_rules)
 {
-    struct flow *f = flow_start(NULL);
+    struct flow *f = flow_start((const char *const[]){"subscriptionConsistency=warn", NULL});
     flow_make_topic(f, "T", 1);
     flow_send(f, "T", 0, "TAGS=A", "a");
     struct caller *one = flow_caller(f), *two = flow_caller(f);

@@ -824,7 +824,7 @@ static size_t pop_tagged(struct flow *f, const char *tag)
 
 TEST(pop, clients_of_a_group_that_ask_for_other_tags_are_named_once_a_minute)
 {
-    struct flow *f = start(NULL, 1);
+    struct flow *f = start((const char *const[]){"subscriptionConsistency=warn", NULL}, 1);
     for (int i = 0; i < 3; i++) {
         pop_tagged(f, "x");
         EXPECT_EQ(flow_send(f, "T", 0, "TAGS=x", "x").code, RESPONSE_SUCCESS);

@@ -101,6 +101,37 @@ static struct class_list classes_at(struct grpc_world *w, int broker)
     return list;
 }
 
+TEST(grpc_classes, share_delivers_each_message_once_while_a_tag_is_added)
+{
+    struct grpc_world *w = start("share");
+    subscribe(w, "old", "A", "x", NULL);
+    subscribe(w, "new", "A", "x||y", NULL);
+    send_tagged(w, "A", "y", MESSAGES);
+    send_tagged(w, "A", "x", MESSAGES);
+    EXPECT_EQ(drain(w, "old", "A", "x"), MESSAGES);
+    EXPECT_EQ(drain(w, "new", "A", "x||y"), MESSAGES);
+    EXPECT_EQ(classes_at(w, 0).classes.items[0].variants.count, 2);
+    terminate(w, "old");
+    sim_run_for(w->sim, 65000);
+    EXPECT_EQ(classes_at(w, 0).classes.count, 0);
+    grpc_world_stop(w);
+}
+
+TEST(grpc_classes, share_wakes_a_waiting_receive_for_a_message_that_another_has_passed_on)
+{
+    struct grpc_world *w = start("share");
+    subscribe(w, "old", "A", "x", NULL);
+    subscribe(w, "new", "A", "x||y", NULL);
+    struct grpc_client_call *old = begin_receive(w, "old", "A", "x");
+    struct grpc_client_call *new = begin_receive(w, "new", "A", "x||y");
+    sim_run_for(w->sim, 1000);
+    send_tagged(w, "A", "y", 1);
+    EXPECT_EQ(world_received(w, new, 500).count, 1);
+    send_tagged(w, "A", "x", 1);
+    EXPECT_EQ(world_received(w, old, 500).count, 1);
+    grpc_world_stop(w);
+}
+
 TEST(grpc_classes, isolate_delivers_each_tag_and_all_brokers_give_a_class_the_same_id)
 {
     struct grpc_world *w = start("isolate");
@@ -188,7 +219,7 @@ static void count_warning(void *ctx, enum log_level level, const char *text)
 {
     (void)level;
     *(int *)ctx += strstr(text, "subscription.inconsistent") && strstr(text, "client=\"c2\"") &&
-                   strstr(text, "skylark admin group update G --consistency isolate");
+                   strstr(text, "skylark admin group update G --consistency share");
 }
 
 TEST(grpc_classes, warn_logs_different_topics_once_on_each_broker)

@@ -797,10 +797,11 @@ TEST(diagnosis, each_subscription_class_is_judged_on_its_own)
 {
     struct scene scene;
     begin(&scene, 1, 4);
+    set_key(&scene, "subscriptionConsistency=warn");
     flow_send(scene.flow, "T", 0, "TAGS=blue;UNIQ_KEY=B", "x");
     struct consumer *red = join_to(&scene, "c1", "T", "red");
     struct consumer *blue = join_to(&scene, "c2", "T", "blue");
-    expect_group(&scene, "'skylark admin group update G --consistency isolate'");
+    expect_group(&scene, "'skylark admin group update G --consistency share'");
     set_key(&scene, "subscriptionConsistency=isolate");
     take_queue(&scene, red, 0);
     take_queue(&scene, blue, 0);

@@ -297,7 +297,7 @@ static struct why group(struct flow *f, const char *text)
 
 TEST(why, a_group_is_explained_by_its_clients_and_its_lag)
 {
-    struct flow *f = flow_start(NULL);
+    struct flow *f = flow_start((const char *const[]){"subscriptionConsistency=warn", NULL});
     struct caller *other = flow_caller(f);
     flow_make_topic(f, "T", 2);
     group(f, "is not known");

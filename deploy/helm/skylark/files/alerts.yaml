@@ -288,6 +288,18 @@ groups:
         annotations:
           summary: "{{ $labels.consumer_group }} has lost messages of {{ $labels.topic }}."
           runbook: docs/operate/alerts.md#skylarkunconsumedmessagesdeleted
+      - alert: SkylarkSubscribedMessagesSkipped
+        expr: |
+          increase(skylark_subscription_skipped_messages_total[10m]) > 0
+          or skylark_subscription_skipped_messages_total > 0
+            and count_over_time(skylark_subscription_skipped_messages_total[10m])
+              < on (job, instance) group_left sum_over_time(up[10m])
+          or skylark_subscription_skipped_messages_total > 0
+            and on (job, instance, node_id) skylark_uptime_seconds < 600
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.consumer_group }} has skipped messages: its subscriptions differed."
+          runbook: docs/operate/alerts.md#skylarksubscribedmessagesskipped
       - alert: SkylarkTransactionsGivenUp
         expr: |
           increase(skylark_transactions_given_up_total[10m]) > 0

@@ -145,7 +145,7 @@ static bool merge_blocker(struct drain_tally *tally, const struct drain_blocker 
 /* A class is known here only once one of its consumers has connected, and may be owed anything. */
 static void count_absent_classes(struct drain_tally *tally, struct slice group)
 {
-    const struct broker *b = tally->walk.broker;
+    struct broker *b = tally->walk.broker;
     if (!classes_is_isolated(b, group) || map_put(&tally->checked_groups, group, tally)) return;
     struct drain_blocker blocker = {SLICE("absent_class"), .group = group,
                                     .count = class_listing_count_absent(b, group)};

@@ -45,7 +45,7 @@ export interface Settings {
 
 export const CONSISTENCY_ATTRIBUTE = "subscription.consistency";
 export const ALLOCATION_ATTRIBUTE = "allocation.strategy";
-export const CONSISTENCIES = ["default", "warn", "reject", "isolate"] as const;
+export const CONSISTENCIES = ["default", "share", "warn", "reject", "isolate"] as const;
 
 export function attributesOf(group: Group): Record<string, string> {
   return (JSON.parse(group.attributes ?? "null") as Record<string, string> | null) ?? {};

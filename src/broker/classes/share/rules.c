@@ -1,0 +1,96 @@
+/* In mode share, each message goes to one consumer that subscribes to it.
+ *
+ * Take a deployment from tag A to "A || B". Both versions want the A messages, so they keep one set
+ * of offsets, and nothing is consumed twice. When an old consumer reaches a B message, the broker
+ * copies it to the retry topic, where a new consumer gets it. Consumers of only A and of only B
+ * have no message in common, so each gets offsets of its own, and nothing is copied. */
+#include "broker/classes/share/rules.h"
+
+/* --- which class a subscription joins --- */
+
+static int choose_later(const struct class_candidate *classes, int best, size_t index)
+{
+    return best < 0 || classes[index].seen_ms > classes[best].seen_ms ? (int)index : best;
+}
+
+int share_choose_class(const struct class_candidate *classes, size_t count, bool has_room)
+{
+    int latest = SHARE_NEW_CLASS, recent = SHARE_NEW_CLASS, abandoned = SHARE_NEW_CLASS;
+    size_t recent_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (classes[i].serves_it && classes[i].is_recent) return (int)i;
+        latest = choose_later(classes, latest, i);
+        if (!classes[i].overlaps) continue;
+        if (classes[i].is_recent) {
+            recent = choose_later(classes, recent, i);
+            recent_count++;
+        } else {
+            abandoned = choose_later(classes, abandoned, i);
+        }
+    }
+    /* Two applications become one. Their offsets differ, and only a class that starts at the lower
+     * ones skips nothing. It repeats messages until they have stopped. */
+    if (recent_count > 1 && has_room) return SHARE_NEW_CLASS;
+    if (recent_count) return recent;
+    /* An application returns, and gets its backlog. */
+    if (abandoned >= 0) return abandoned;
+    /* Copies also serve disjoint subscriptions, so no consumer is refused. */
+    return has_room ? SHARE_NEW_CLASS : latest;
+}
+
+/* --- what a read does with a message --- */
+
+/* A second copy sorts a retry topic that has copies for several variants into long runs. A third
+ * could go on without end, if the consumer that it is for does not read. */
+static enum share_action pass_on(const struct message_facts *facts)
+{
+    return facts->copies < SHARE_COPIES_MAX ? SHARE_COPY : SHARE_WAIT;
+}
+
+/* Push consumers take all of %RETRY%group, whatever they subscribe to. */
+static enum share_action decide_pulled_retry(const struct message_facts *facts)
+{
+    /* A copy is older than messages that an ordered consumer already has. */
+    if (facts->is_ordered && !facts->copies) return SHARE_DELIVER;
+    if (facts->is_ordered)
+        return facts->reader_subscribes || facts->has_subscriber ? SHARE_LOSE : SHARE_PASS;
+    if (facts->reader_subscribes) return SHARE_DELIVER;
+    if (facts->has_copy_reader) return pass_on(facts);
+    /* As in Apache RocketMQ, a new version gets the messages that the old one has failed. */
+    return facts->copies ? SHARE_PASS : SHARE_DELIVER;
+}
+
+enum share_action share_decide_message(const struct message_facts *facts)
+{
+    if (facts->is_retry && !facts->pops) return decide_pulled_retry(facts);
+    if (facts->reader_subscribes) return SHARE_DELIVER;
+    if (!facts->has_subscriber) return SHARE_PASS;
+    /* Any consumer can pop any queue, so the right one takes the message in its place. */
+    if (facts->is_ordered && facts->pops) return SHARE_WAIT;
+    /* An orderly consumer keeps its queue, and a lite pull consumer reads no retry topic. */
+    if (facts->is_ordered || !facts->has_copy_reader) return SHARE_LOSE;
+    return pass_on(facts);
+}
+
+/* --- which push consumer reads a queue --- */
+
+/* A collector pulls every queue. It is there for the retry queue, and for those that no other
+ * member pulls. */
+static bool has_priority(const struct turn_facts *facts)
+{
+    if (!facts->is_retry) return facts->holder_collects && !facts->claimant_collects;
+    return facts->claimant_collects && (!facts->holder_collects || facts->holder_is_blocked);
+}
+
+enum turn_decision share_decide_turn(const struct turn_facts *facts)
+{
+    if (!facts->holder_is_connected) return TURN_TAKE;
+    /* The claimant repeats what the holder has not committed, so a slow holder gets some time. */
+    if (has_priority(facts))
+        return facts->is_drained || facts->recalled_ms >= TURN_SILENT_MS ? TURN_TAKE : TURN_RECALL;
+    if (facts->idle_ms < TURN_IDLE_MS) return TURN_WAIT;
+    /* The holder has dropped the queue, or its cache is full. A claimant that was assigned the
+     * queue proves the first. A collector does not, and waits for the holder's commits to end. */
+    if (facts->is_drained || !facts->claimant_collects) return TURN_TAKE;
+    return facts->silent_ms >= TURN_SILENT_MS ? TURN_TAKE : TURN_WAIT;
+}

@@ -1,0 +1,493 @@
+/* The default consistency mode, share, and how gone classes of mode isolate follow others. */
+#include "broker/classes/skips.h"
+#include "flow/consuming/classes_kit.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { ROUND_MS = 250, SETTLE_MS = 4000, ABSENCE_MS = 65000, WORDS_MAX = 256, TEXT_BYTES = 2048 };
+
+/* Push consumers that keep polling, and what each has received since the last check. */
+struct fleet {
+    struct flow *f;
+    struct class_consumer each[4];
+    char got[4][TEXT_BYTES];
+};
+
+static struct fleet start_in(const char *setting)
+{
+    return (struct fleet){classes_flow_start(setting)};
+}
+
+static struct fleet start(void)
+{
+    struct flow *f = flow_start((const char *const[]){"enablePropertyFilter=true", NULL});
+    flow_make_topic(f, "A", CLASS_QUEUES);
+    flow_make_topic(f, "B", CLASS_QUEUES);
+    return (struct fleet){f};
+}
+
+static void run(struct fleet *s, int64_t ms)
+{
+    for (int64_t end_ms = sim_now_ms(s->f->sim) + ms; sim_now_ms(s->f->sim) < end_ms;) {
+        for (int i = 0; i < 4; i++) {
+            if (!s->each[i].caller) continue;
+            if (sim_now_ms(s->f->sim) / ROUND_MS % 40 == 0)
+                consumer_subscribe(&s->each[i], s->each[i].subscription);
+            size_t used = strlen(s->got[i]);
+            const char *bodies = consumer_poll(&s->each[i]);
+            snprintf(s->got[i] + used, TEXT_BYTES - used, "%s%s", *bodies ? " " : "", bodies);
+        }
+        flow_offset(s->f, "G", "A", 0); /* The broker closes idle connections. */
+        sim_run_for(s->f->sim, ROUND_MS);
+    }
+}
+
+static void join(struct fleet *s, int i, const char *subscription)
+{
+    static const char *const ids[] = {"c0", "c1", "c2", "c3"};
+    s->each[i] = consumer_join(s->f, ids[i], subscription);
+}
+
+static void stop(struct fleet *s)
+{
+    for (int i = 0; i < 4; i++) {
+        if (s->each[i].caller) consumer_leave(&s->each[i]);
+    }
+    flow_stop(s->f);
+}
+
+/* Sends each word to both queues, with the queue's id appended. */
+static void send_all(struct fleet *s, const char *topic, const char *words)
+{
+    struct slice rest = slice_text(words), word;
+    while (rest.n && slice_split(&rest, ' ', &word)) {
+        for (int32_t id = 0; id < CLASS_QUEUES; id++) {
+            char body[16];
+            snprintf(body, sizeof body, "%.*s%d", SLICE_ARG(word), id);
+            classes_send(s->f, topic, id, body);
+        }
+    }
+}
+
+static int compare_words(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Returns the sorted bodies that the consumers with these bits have received, and forgets them. */
+static const char *take(struct fleet *s, unsigned consumers)
+{
+    static char sorted[TEXT_BYTES];
+    char *words[WORDS_MAX], *rest = NULL;
+    size_t count = 0, used = 0;
+    for (int i = 0; i < 4; i++) {
+        if (!(consumers >> i & 1)) continue;
+        for (char *word = strtok_r(s->got[i], " ", &rest); word; word = strtok_r(NULL, " ", &rest))
+            words[count++] = word;
+    }
+    qsort(words, count, sizeof *words, compare_words);
+    sorted[0] = 0;
+    for (size_t i = 0; i < count; i++)
+        used += (size_t)snprintf(sorted + used, TEXT_BYTES - used, "%s%s", i ? " " : "", words[i]);
+    for (int i = 0; i < 4; i++) {
+        if (consumers >> i & 1) s->got[i][0] = 0;
+    }
+    return sorted;
+}
+
+enum { FIRST = 1, SECOND = 2, ALL = 15 };
+
+#define EXPECT_GOT(s, consumers, bodies) EXPECT_TEXT(slice_text(take(s, consumers)), bodies)
+
+static struct fleet start_with(const char *first, const char *second)
+{
+    struct fleet s = start();
+    join(&s, 0, first);
+    run(&s, ROUND_MS);
+    join(&s, 1, second);
+    run(&s, SETTLE_MS);
+    return s;
+}
+
+static int64_t count_stored_retries(struct fleet *s)
+{
+    return flow_pull(s->f, "%RETRY%G", 0, 0, "*").max;
+}
+
+static int64_t count_skipped(struct flow *f)
+{
+    const struct skip_total *total = skips_total(f->broker, SLICE("G"));
+    return total ? total->messages : 0;
+}
+
+/* --- push consumers --- */
+
+TEST(sharing, a_group_that_agrees_has_no_class)
+{
+    struct fleet s = start_with("A:x", "A:x");
+    send_all(&s, "A", "x y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1");
+    EXPECT_TEXT(classes_of(s.f).consistency, "share");
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    EXPECT(!flow_is_there(s.f, "/store/config/subscriptionClasses.json"));
+    stop(&s);
+}
+
+TEST(sharing, a_deployment_that_adds_a_tag_loses_and_repeats_nothing)
+{
+    struct fleet s = start();
+    for (int i = 0; i < 3; i++)
+        join(&s, i, "A:x");
+    for (int i = 0; i < 3; i++) {
+        run(&s, ROUND_MS);
+        consumer_leave(&s.each[2 - i]);
+        join(&s, 2 - i, "A:x||y");
+        send_all(&s, "A", "x y z");
+        run(&s, SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    }
+    run(&s, ABSENCE_MS);
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+    EXPECT_EQ(count_skipped(s.f), 0);
+    EXPECT_GOT(&s, ALL, "");
+    stop(&s);
+}
+
+TEST(sharing, both_versions_work_on_their_common_messages_and_nothing_is_copied)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    send_all(&s, "A", "x");
+    run(&s, ROUND_MS);
+    EXPECT_GOT(&s, FIRST, "x0");
+    EXPECT_GOT(&s, SECOND, "x1");
+    EXPECT_EQ(count_stored_retries(&s), 0);
+    stop(&s);
+}
+
+TEST(sharing, lasting_differences_give_each_message_to_one_consumer_that_subscribes)
+{
+    static const char *const cases[][4] = {
+        {"A:x", "A:y", "x0 x1", "y0 y1"},       {"A:=TAGS='x'", "A:=TAGS='y'", "x0 x1", "y0 y1"},
+        {"A:x||w", "A:y||w", "x0 x1", "y0 y1"}, {"A:x", "B:*", "x0 x1", "b0 b1"},
+        {"A:x", "A:x B:*", "x0", "b0 b1 x1"},   {"A:x", "A:*", "x0", "x1 y0 y1 z0 z1"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fleet s = start_with(cases[i][0], cases[i][1]);
+        if (!strcmp(cases[i][2], "x0")) run(&s, SETTLE_MS);
+        send_all(&s, "A", "y x z");
+        send_all(&s, "B", "b");
+        run(&s, SETTLE_MS);
+        EXPECT_GOT(&s, FIRST, cases[i][2]);
+        EXPECT_GOT(&s, SECOND, cases[i][3]);
+        stop(&s);
+    }
+}
+
+TEST(sharing, disjoint_subscriptions_are_classes_and_a_gone_one_keeps_its_messages_without_lag)
+{
+    struct fleet s = start_with("A:x", "A:y");
+    EXPECT_EQ(classes_of(s.f).classes.count, 2);
+    consumer_leave(&s.each[0]);
+    send_all(&s, "A", "x y");
+    run(&s, 2 * ABSENCE_MS);
+    EXPECT_GOT(&s, SECOND, "y0 y1");
+    EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+    EXPECT_EQ(count_stored_retries(&s), 0);
+    join(&s, 0, "A:x");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "x0 x1");
+    stop(&s);
+}
+
+TEST(sharing, a_later_deployment_joins_the_live_class_and_ends_the_classes)
+{
+    struct fleet s = start_with("A:x", "A:y");
+    consumer_leave(&s.each[0]);
+    send_all(&s, "A", "y");
+    run(&s, ABSENCE_MS);
+    join(&s, 0, "A:x||y");
+    send_all(&s, "A", "x");
+    run(&s, SETTLE_MS);
+    consumer_leave(&s.each[1]);
+    run(&s, ABSENCE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    stop(&s);
+}
+
+TEST(sharing, the_subscription_of_a_consumer_that_is_away_survives_a_kill_of_the_broker)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    consumer_leave(&s.each[1]);
+    flow_crash(s.f);
+    sim_run_for(s.f->sim, ABSENCE_MS + 30000);
+    consumer_reconnect(&s.each[0]);
+    consumer_subscribe(&s.each[0], "A:x");
+    send_all(&s, "A", "y x");
+    run(&s, 30000);
+    EXPECT_GOT(&s, FIRST, "x0 x1");
+    join(&s, 1, "A:x||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, SECOND, "y0 y1");
+    stop(&s);
+}
+
+TEST(sharing, after_a_rollback_the_old_version_gets_no_copy_but_all_retries)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    consumer_leave(&s.each[1]);
+    send_all(&s, "A", "y x");
+    run(&s, SETTLE_MS);
+    EXPECT(count_stored_retries(&s) >= 2);
+    consumer_fail_last(&s.each[0], 1);
+    run(&s, ABSENCE_MS);
+    EXPECT_GOT(&s, FIRST, "x0 x1 x1");
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    stop(&s);
+}
+
+TEST(sharing, no_offset_passes_a_message_whose_copy_cannot_be_stored)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    classes_send(s.f, "A", 0, "y0");
+    sim_fs_fail(s.f->disk, SIM_WRITE, 1, true, ERR_IO);
+    run(&s, SETTLE_MS);
+    EXPECT_EQ(flow_offset(s.f, "G", "A", 0), 0);
+    sim_fs_heal(s.f->disk);
+    run(&s, 2 * SETTLE_MS);
+    EXPECT_GOT(&s, SECOND, "y0");
+    stop(&s);
+}
+
+TEST(sharing, a_pull_without_a_heartbeat_gets_only_what_all_versions_subscribe_to)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    classes_send(s.f, "A", 0, "x0");
+    classes_send(s.f, "A", 0, "y0");
+    struct pull_header h = {.consumer_group = SLICE("G"), .topic = SLICE("A"), .max_msg_nums = 32};
+    struct pulled got = flow_pull_header(s.f, &h);
+    EXPECT_EQ(got.count, 1);
+    EXPECT_EQ(got.next, 1);
+    stop(&s);
+}
+
+static void lock_queues(struct class_consumer *c, int32_t queue_id)
+{
+    char body[200];
+    snprintf(body, sizeof body,
+             "{\"consumerGroup\":\"G\",\"clientId\":\"%s\",\"mqSet\":[{\"topic\":\"A\","
+             "\"brokerName\":\"broker-a\",\"queueId\":%d}]}",
+             c->id, queue_id);
+    EXPECT_EQ(consumer_request(c, REQUEST_LOCK_BATCH_MQ, NULL, NULL, body), RESPONSE_SUCCESS);
+}
+
+TEST(sharing, an_orderly_consumer_gets_no_copy_and_the_loss_is_counted)
+{
+    struct fleet s = start();
+    join(&s, 0, "A:x");
+    lock_queues(&s.each[0], 0);
+    join(&s, 1, "A:x||y");
+    run(&s, ROUND_MS);
+    flow_crash(s.f); /* The locks are lost. */
+    for (int i = 0; i < 2; i++) {
+        consumer_reconnect(&s.each[i]);
+        consumer_subscribe(&s.each[i], s.each[i].subscription);
+    }
+    send_all(&s, "A", "y x z");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y1");
+    EXPECT_EQ(count_stored_retries(&s), 0);
+    EXPECT_EQ(count_skipped(s.f), 1);
+    stop(&s);
+}
+
+TEST(sharing, messages_for_a_lite_pull_consumer_are_counted_and_not_copied)
+{
+    struct fleet s = start();
+    for (int i = 0; i < 2; i++) {
+        s.each[i] = consumer_connect(s.f, i ? "c1" : "c0");
+        s.each[i].type = CONSUME_ACTIVELY;
+        consumer_subscribe(&s.each[i], i ? "A:x||y" : "A:x");
+    }
+    send_all(&s, "A", "y x");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y1");
+    EXPECT_EQ(count_skipped(s.f), 1);
+    stop(&s);
+}
+
+TEST(sharing, a_stated_mode_takes_over_and_gives_way)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    EXPECT_EQ(classes_set_mode(s.f, "isolate"), RESPONSE_SUCCESS);
+    send_all(&s, "A", "x");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x0 x1 x1");
+    stop(&s);
+
+    s = start_in("subscriptionConsistency=warn");
+    join(&s, 0, "A:x");
+    join(&s, 1, "A:y");
+    EXPECT_EQ(classes_set_mode(s.f, "share"), RESPONSE_SUCCESS);
+    send_all(&s, "A", "x y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    stop(&s);
+}
+
+/* --- consumers that pop --- */
+
+/* Returns the bodies of one pop, which are acknowledged. */
+static struct slice pop_bodies(struct flow *f, const char *tags, bool in_order)
+{
+    struct pop_header h = pop_fields(f);
+    h.topic = SLICE("A");
+    h.exp_type = SLICE("TAG");
+    h.exp = slice_text(tags);
+    h.order = in_order;
+    header_set(&h, pop, order);
+    h.poll_time = 500;
+    struct popped got = pop_with(f, &h);
+    char *bodies = arena_take(&f->arena, TEXT_BYTES);
+    for (size_t i = 0, used = 0; i < got.count; i++) {
+        used += (size_t)snprintf(bodies + used, TEXT_BYTES - used, "%s%.*s", i ? " " : "",
+                                 SLICE_ARG(got.messages[i].m.body));
+        EXPECT_EQ(pop_ack(f, "G", &got.messages[i]), RESPONSE_SUCCESS);
+    }
+    return slice_text(bodies);
+}
+
+static struct fleet start_popping(const char *first, const char *second, bool in_order)
+{
+    struct fleet s = start();
+    EXPECT_TEXT(pop_bodies(s.f, first, in_order), "");
+    EXPECT_TEXT(pop_bodies(s.f, second, in_order), "");
+    static const char *const bodies[] = {"x1", "y2", "z3", "x4"};
+    for (int i = 0; i < 4; i++)
+        classes_send(s.f, "A", 0, bodies[i]);
+    return s;
+}
+
+TEST(sharing, a_pop_passes_on_what_another_filter_wants)
+{
+    struct fleet s = start_popping("x", "x||y", false);
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "x1");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "x4");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", false), "y2");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", false), "");
+    stop(&s);
+}
+
+TEST(sharing, pops_of_disjoint_filters_each_get_theirs)
+{
+    struct fleet s = start_popping("x", "y", false);
+    EXPECT_TEXT(pop_bodies(s.f, "y", false), "y2");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "x1 x4");
+    stop(&s);
+}
+
+TEST(sharing, an_ordered_pop_waits_until_the_other_version_has_taken_its_message)
+{
+    struct fleet s = start_popping("x", "x||y", true);
+    EXPECT_TEXT(pop_bodies(s.f, "x", true), "x1");
+    EXPECT_TEXT(pop_bodies(s.f, "x", true), "");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", true), "y2 x4");
+    stop(&s);
+}
+
+TEST(sharing, an_ordered_queue_goes_on_when_the_other_version_has_left)
+{
+    struct fleet s = start_popping("x", "x||y", true);
+    EXPECT_TEXT(pop_bodies(s.f, "x", true), "x1");
+    int64_t began_ms = sim_now_ms(s.f->sim);
+    struct slice bodies;
+    while (!(bodies = pop_bodies(s.f, "x", true)).n)
+        EXPECT(sim_now_ms(s.f->sim) - began_ms < ABSENCE_MS);
+    EXPECT_TEXT(bodies, "x4");
+    stop(&s);
+}
+
+/* --- mode isolate --- */
+
+static struct fleet replace_in_isolate(const char *old, const char *new)
+{
+    struct fleet s = start_in(NULL);
+    join(&s, 0, old);
+    run(&s, ROUND_MS);
+    join(&s, 1, new);
+    consumer_leave(&s.each[0]);
+    send_all(&s, "A", "x");
+    run(&s, CLASS_GONE_MS);
+    EXPECT_GOT(&s, SECOND, "x0 x1");
+    return s;
+}
+
+TEST(following, a_gone_class_has_no_lag_for_what_its_successor_has_consumed)
+{
+    static const char *const cases[][2] = {
+        {"A:x", "A:x B:*"}, {"A:x", "A:x||y"}, {"A:x||y", "A:x"}, {"A:w", "A:x"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fleet s = replace_in_isolate(cases[i][0], cases[i][1]);
+        EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+        consumer_leave(&s.each[1]);
+        join(&s, 0, cases[i][0]);
+        run(&s, SETTLE_MS);
+        EXPECT_GOT(&s, FIRST, "");
+        stop(&s);
+    }
+}
+
+TEST(following, a_gone_class_stays_before_a_message_that_only_it_subscribes_to)
+{
+    struct fleet s = replace_in_isolate("A:x||y", "A:x");
+    send_all(&s, "A", "y");
+    run(&s, CLASS_GONE_MS);
+    EXPECT_EQ(classes_group_lag(s.f, "A"), 2);
+    consumer_leave(&s.each[1]);
+    join(&s, 0, "A:x||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "y0 y1");
+    stop(&s);
+}
+
+TEST(following, a_class_that_returns_beside_its_successor_misses_nothing)
+{
+    struct fleet s = replace_in_isolate("A:x", "A:*");
+    EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+    flow_restart(s.f);
+    consumer_reconnect(&s.each[1]);
+    consumer_subscribe(&s.each[1], "A:*");
+    join(&s, 0, "A:x");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "x0 x1");
+    stop(&s);
+}
+
+static int32_t pull_with_version(struct class_consumer *c, int64_t version)
+{
+    struct pull_header h = {.consumer_group = SLICE("G"),
+                            .topic = SLICE("A"),
+                            .max_msg_nums = 32,
+                            .sub_version = version,
+                            .expression_type = SLICE("SQL92")};
+    return consumer_request(c, REQUEST_PULL_MESSAGE, &pull_kind, &h, NULL);
+}
+
+TEST(following, a_java_consumer_that_skips_the_heartbeat_of_its_first_rebalance_does_not_stall)
+{
+    for (int isolates = 0; isolates < 2; isolates++) {
+        struct fleet s = isolates ? start_in(NULL) : start();
+        s.each[0] = consumer_connect(s.f, "c0");
+        caller_act_as_java(s.each[0].caller);
+        consumer_subscribe(&s.each[0], "A:=TAGS='x'");
+        EXPECT_EQ(pull_with_version(&s.each[0], 7), RESPONSE_PULL_NOT_FOUND);
+        sim_run_for(s.f->sim, 20000);
+        EXPECT_EQ(pull_with_version(&s.each[0], 7), RESPONSE_PULL_NOT_FOUND);
+        EXPECT_EQ(pull_with_version(&s.each[0], 8), RESPONSE_SUBSCRIPTION_NOT_LATEST);
+        stop(&s);
+    }
+}
