@@ -22,6 +22,7 @@ struct consumer {
 
 struct consumers {
     int count;
+    const struct consumer *current;
     struct consumer each[CONSUMERS_MAX];
 };
 
@@ -35,6 +36,7 @@ static void note_receipt(struct consumer *c, struct send *s, const struct sky_me
     if (s->topic == TOPIC_COMPACTED) model_use(m, "compaction", s);
     if (s->due_wall_ms) model_use(m, "timer", s);
     if (sky_message_reconsume_times(message)) model_use(m, "retry", s);
+    ((struct consumers *)model_state(m, "consumers"))->current = c;
     EACH_WORKLOAD(m, a)
     {
         if (a->workload->on_receive) a->workload->on_receive(m, a->state, s, c->reader, message);
@@ -133,15 +135,15 @@ static void open_handle(struct consumer *c)
     sky_push_consumer_options_free(o);
 }
 
-static void subscribe(struct consumer *c, const char *topic)
+static void subscribe(struct consumer *c, const char *topic, const char *filter)
 {
-    const char *sql = c->kind.sql;
+    const char *sql = filter && filter[0] == '=' ? filter + 1 : c->kind.sql;
     if (c->push)
         library_check(c->model, sql ? sky_push_consumer_subscribe_sql(c->push, topic, sql)
-                                    : sky_push_consumer_subscribe(c->push, topic, NULL));
+                                    : sky_push_consumer_subscribe(c->push, topic, filter));
     else
         library_check(c->model, sql ? sky_simple_consumer_subscribe_sql(c->simple, topic, sql)
-                                    : sky_simple_consumer_subscribe(c->simple, topic, NULL));
+                                    : sky_simple_consumer_subscribe(c->simple, topic, filter));
 }
 
 static void go_online(struct consumer *c)
@@ -153,10 +155,12 @@ static void go_online(struct consumer *c)
                     ? library_open_at(c->model, c->loop, c->instance, c->kind.namesrv)
                     : library_open_as(c->model, c->loop, c->instance, c->kind.uses_grpc, user);
     open_handle(c);
-    if (c->reader == PLAIN_PULL) subscribe(c, LEDGER_TOPIC);
-    for (int topic = 0; topic < h->topic_count; topic++)
-        if (h->readers[c->reader].topics >> topic & 1)
-            subscribe(c, c->kind.topic ? c->kind.topic : h->topics[topic].name);
+    if (c->reader == PLAIN_PULL) subscribe(c, LEDGER_TOPIC, NULL);
+    for (int topic = 0; topic < h->topic_count; topic++) {
+        const char *filter = c->kind.filters ? c->kind.filters[topic] : NULL;
+        if (h->readers[c->reader].topics >> topic & 1 && (filter || !c->kind.filters))
+            subscribe(c, c->kind.topic ? c->kind.topic : h->topics[topic].name, filter);
+    }
 }
 
 static void go_offline(struct consumer *c, int64_t ms)
@@ -201,7 +205,8 @@ void consumers_disturb(struct model *m)
     struct consumers *all = model_state(m, "consumers");
     if (!all || !all->count) return;
     struct consumer *c = &all->each[model_draw(m, all->count)];
-    if (c->client && !c->is_closing) go_offline(c, model_draw(m, OFFLINE_MS));
+    if (c->client && !c->is_closing && !c->kind.is_undisturbed)
+        go_offline(c, model_draw(m, OFFLINE_MS));
 }
 
 struct consumer *consumer_add(struct model *m, int reader, struct consumer_kind kind)
@@ -234,6 +239,11 @@ void consumer_switch(struct consumer *c, bool on)
 bool consumer_is_on(const struct consumer *c)
 {
     return !c->is_switched_off;
+}
+
+const struct consumer *consumer_current(struct model *m)
+{
+    return ((struct consumers *)model_state(m, "consumers"))->current;
 }
 
 void consumer_suspend(struct consumer *c, bool suspended)

@@ -14,6 +14,10 @@ struct consumer_kind {
     const char *namesrv; /* of another cluster, or NULL */
     const char *feature; /* for model_use() with each message, or NULL */
     const char *user;    /* NULL: APPLICATION_USER */
+    /* In place of `sql`: a filter for each topic of the history, or NULL if it does not subscribe.
+     * They are read when it goes online. A filter that begins with '=' is SQL92. */
+    const char *const *filters;
+    bool is_undisturbed; /* It goes offline only when it is switched off. */
 };
 
 /* Adds a member to the reader's group. It goes online with the next step. */
@@ -21,6 +25,8 @@ struct consumer *consumer_add(struct model *m, int reader, struct consumer_kind 
 /* A consumer that is switched off stays offline, also at the end of a run. Switching off waits. */
 void consumer_switch(struct consumer *c, bool on);
 bool consumer_is_on(const struct consumer *c);
+/* Returns the consumer whose `on_receive` hooks are running. */
+const struct consumer *consumer_current(struct model *m);
 /* Makes a push consumer stop or resume its pulls. It keeps its offsets in memory. */
 void consumer_suspend(struct consumer *c, bool suspended);
 /* Makes a listener fail every message, and a simple consumer acknowledge none; or ends that. */

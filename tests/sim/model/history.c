@@ -91,6 +91,7 @@ struct send *history_add(struct history *h, int topic, int key)
     if (h->count == SENDS_MAX) return NULL;
     struct send *s = &h->sends[h->count];
     *s = (struct send){.topic = topic, .key = key, .previous = h->last_acknowledged[topic][key]};
+    s->may_lose = h->may_lose;
     s->sent_wall_ms = tasks_wall_ms(h->clock);
     snprintf(s->id, sizeof s->id, "%d", h->count++);
     return s;

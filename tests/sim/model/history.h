@@ -74,6 +74,7 @@ struct history {
     struct ledger *ledger;
     struct tasks *clock; /* of a process whose time is never wrong */
     bool forbids_repeats;
+    unsigned may_lose;      /* readers whose workload decides for each message whether it is owed */
     int64_t clock_error_ms; /* the most that a broker's clock has been wrong */
     int64_t jumped_ms;      /* monotonic; when all wall clocks last jumped, or 0 */
     int topic_count, reader_count;
