@@ -1,6 +1,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
+#include "broker/filters/mistakes.h"
 #include "broker/handlers.h"
 #include "broker/intake/dedup_mark.h"
 #include "broker/lite/lite.h"
@@ -293,6 +294,8 @@ static void begin(struct broker *b, struct call *call, struct pop_header *h, boo
     struct poll *poll = e ? NULL : poll_new(feature_pop(b), call, h, kind, deadline_ms);
     bool filtered = !notification || (b->cfg->broker.notify_filtered && h->exp_type.n && h->exp.n);
     if (!e && filtered) e = pop_filter_open(poll->header->topic, poll->header->exp_type, poll->header->exp, true, &poll->filter);
+    if (poll && filtered && h->exp.n && !subscription_is_tag(h->exp_type))
+        filter_mistakes_note(b, &(struct filter_use){h->consumer_group, h->topic, h->exp, poll->filter.sql});
     if (!e) e = enter_class(poll);
     if (!e && !notification && h->max_msg_nums && views_note(feature_pop(b), poll->header, call)) e = enter_class(poll);
     if (notification && h->client_id.n && err_code(e) == ERR_SUBSCRIPTION_MISSING) {

@@ -1,17 +1,16 @@
 #include "broker/pull/pull_filter.h"
 
-#include "base/log.h"
 #include "broker/breaks/breaks.h"
 #include "broker/classes/share.h"
-#include "broker/feature.h"
 #include "broker/filters/filters.h"
+#include "broker/filters/mistakes.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "rpc/conn_facts.h"
 
 /* What one read may spend on expressions, and what is spent on a message besides its properties: some ms. */
-enum { WORK_MAX = 32 << 20, WORK_MESSAGE_BYTES = 64, TELL_MS = 10000 };
+enum { WORK_MAX = 32 << 20, WORK_MESSAGE_BYTES = 64 };
 
 static void take_codes(const struct subscription *s, struct pull_filter *out)
 {
@@ -41,37 +40,16 @@ static err_t open_carried_tags(const struct pull_header *h, struct pull_filter *
     return NULL;
 }
 
-struct ignored_filters {
-    int64_t logged_ms; /* mono_ms of the last line about one; 0: none yet */
-};
-
-const struct feature pull_filter_feature = {.state_bytes = sizeof(struct ignored_filters)};
-
-/* With the original an expression that is wrong filters nothing when a pull brings it, and applications live with that; who reads the log
- * must not have to. */
-static void tell_ignored(struct broker *b, const struct pull_header *h, err_t why)
-{
-    int64_t now_ms = tasks_mono_ms(b->tasks);
-    struct ignored_filters *ignored = feature_pull_filter(b);
-    metric_add(&b->metrics, METRIC_FILTERS_IGNORED, 1);
-    if (!ignored->logged_ms || now_ms - ignored->logged_ms >= TELL_MS) {
-        ignored->logged_ms = now_ms;
-        log_warn("filter.ignored group=\"%.*s\" topic=\"%.*s\" expression=\"%.*s\" error=\"%s\" "
-                 "text=\"the filter expression is invalid, so the pull is not filtered; correct "
-                 "the consumer's expression\"", SLICE_ARG(h->consumer_group), SLICE_ARG(h->topic),
-                 SLICE_ARG(h->subscription), err_text(why));
-    }
-    err_free(why);
-}
-
 /* The pull brings its own subscription. */
 static err_t open_carried(struct broker *b, const struct pull_header *h, struct pull_filter *out)
 {
     if (subscription_is_tag(h->expression_type)) return open_carried_tags(h, out);
     err_t e = filters_compile(h->expression_type, h->subscription, b->cfg->broker.property_filter, &out->own);
     if (!e) take_sql(b, h, out->own, out);
-    if (err_code(e) != ERR_SUBSCRIPTION_PARSE) return e;
-    tell_ignored(b, h, e);
+    if (e && err_code(e) != ERR_SUBSCRIPTION_PARSE) return e;
+    filter_mistakes_note(b, &(struct filter_use){h->consumer_group, h->topic, h->subscription, out->own, .is_pull = true});
+    if (e) metric_add(&b->metrics, METRIC_FILTERS_IGNORED, 1);
+    err_drop(e, "as in RocketMQ, an invalid expression that a pull brings filters nothing");
     return NULL;
 }
 

@@ -2,6 +2,8 @@
 #include "flow/operations/outcome_kit.h"
 
 #include "base/log.h"
+#include "broker/filters/mistakes.h"
+#include "broker/pull/pull_filter.h"
 #include "codec/body/body_heartbeat.h"
 
 static void wait_seconds(struct team *t, int64_t seconds)
@@ -485,4 +487,74 @@ TEST(filter_mistakes, an_invalid_filter_in_a_heartbeat_is_the_first_cause)
     inspect_run(t, "why group G");
     EXPECT(strstr(t->output, "\"filter_invalid\"") && !strstr(t->output, "matches_nothing"));
     team_stop(t);
+}
+
+static void pull_with_sql(struct team *t, const char *sql)
+{
+    struct pull_header h = {.topic = SLICE("T"),
+                            .consumer_group = SLICE("G"),
+                            .max_msg_nums = 32,
+                            .sys_flag = PULL_HAS_SUBSCRIPTION,
+                            .expression_type = SLICE("SQL92"),
+                            .subscription = slice_text(sql)};
+    answer_free(
+        caller_call(t->members[0].links[0], REQUEST_PULL_MESSAGE, &pull_kind, &h, SLICE("")));
+}
+
+TEST(filter_mistakes, why_knows_of_a_filter_that_pulls_ignore_until_they_stop_sending_it)
+{
+    struct team *t = start_pulling("*", 3);
+    watch_filter_log();
+    for (int i = 0; i < 3; i++) {
+        pull_with_sql(t, "a > 'abc'");
+        wait_seconds(t, 11);
+    }
+    expect_one_filter_line("filter.ignored group=\"G\"", "invalid at character 5");
+    kit_commit(t, 0, 3);
+    kit_expect_causes(t, "filter_ignored");
+    declare_sql(t, "a > 'abc'");
+    kit_expect_causes(t, "filter_ignored");
+    team_admin(t, "why message T m0 G", ADMIN_FINE, "Pulls ignore it, and get every message");
+    EXPECT(!strstr(t->output, "does not match"));
+    declare_sql(t, "a IS NULL");
+    kit_expect_gone(t, "filter_ignored");
+    pull_with_sql(t, "a > 'abc'");
+    team_leave(t, 0);
+    kit_join(t, 0, "*");
+    wait_seconds(t, MISTAKE_KEPT_MS / 1000 + 11);
+    kit_expect_gone(t, "filter_ignored");
+    team_stop(t);
+}
+
+TEST(filter_mistakes, unread_text_that_only_pulls_bring_is_reported)
+{
+    struct team *t = start_pulling("*", 3);
+    watch_filter_log();
+    pull_with_sql(t, "x-env = 'gray'");
+    pull_with_sql(t, "x-env = 'gray'");
+    expect_one_filter_line("filter.text_unread", "A property name has only");
+    kit_commit(t, 0, 3);
+    kit_expect_causes(t, "filter_text_unread");
+    team_stop(t);
+}
+
+static void check_receives(const char *sql, const char *event, const char *cause)
+{
+    struct team *t = start_receiving(3);
+    struct v2_filter_expression filter = {V2_FILTER_TYPE_SQL, slice_text(sql)};
+    struct v2_receive_message_request request = world_receive_request(t->world, "G", "T");
+    request.filter_expression = &filter;
+    watch_filter_log();
+    for (int i = 0; i < 2; i++)
+        EXPECT_EQ(world_receive(t->world, "*", &request).count, 0);
+    expect_one_filter_line(event, "group=\"G\" topic=\"T\"");
+    inspect_run(t, "why group G");
+    team_expect(t, cause);
+    team_stop(t);
+}
+
+TEST(filter_mistakes, those_of_pops_are_logged_once_and_named_by_why)
+{
+    check_receives("x-env = 'gray'", "filter.text_unread", "filter_text_unread");
+    check_receives("a > 'abc'", "filter.refused", "filter_invalid");
 }
