@@ -195,6 +195,7 @@ static void end_workloads(struct model *m)
     }
     if (m->proxy) group_proxy_free(m->proxy);
     if (m->groups[0]) replica_group_free(m->groups[0]);
+    m->groups[0] = NULL; /* The hooks below may still close stores, which eviction.c watches. */
     for (int i = m->active_count - 1; i >= 0; i--) {
         struct active_workload *a = &m->active[i];
         if (a->workload->free) a->workload->free(m, a->state);
