@@ -175,7 +175,7 @@ static void check_in_flight(struct diagnosis *diagnosis, const struct examined_q
     bool is_old = first.popped_ms <= tasks_wall_ms(broker->tasks) - DIAGNOSIS_SLOW_MS;
     bool overdue = first.redeliveries || !diagnosis->scope.online || (is_held && is_old);
     diagnosis->order_waits |= overdue && queue->at.pops.ordered;
-    if (is_held && is_old) pace_check_holders(diagnosis, queue->topic, queue->at.pops.ordered);
+    if (is_held) pace_check_holders(diagnosis, queue->topic, queue->at.pops.ordered);
     enum cause cause = overdue ? CAUSE_UNACKNOWLEDGED : CAUSE_IN_FLIGHT;
     if (!findings_add(diagnosis, cause, queue->at.in_flight)) return;
     const char *subject = diagnosis->only ? "the queue"

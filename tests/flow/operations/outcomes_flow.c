@@ -182,6 +182,10 @@ TEST(outcomes, the_grpc_consumer_that_holds_the_lag_is_named_and_the_idle_ones_a
     world_run_alive(t->world, "*", "G", 10000);
     team_admin(t, "why group G", ADMIN_FINE, "has finished none for");
     team_expect(t, "skylark admin group exclude G '*'");
+    for (int i = 0; i < 20; i++) { /* A renewal does not make the messages young. */
+        world_run_alive(t->world, "*", "G", 2000);
+        team_admin(t, "group scale G --seconds 0", ADMIN_FINE, "has finished none for");
+    }
     acknowledge(t, held, V2_CODE_OK);
     kit_expect_causes(t, "");
     team_stop(t);
