@@ -40,6 +40,7 @@ struct member {
     int turn, acks_open;
     int64_t beat_ms;
     bool is_paused; /* It begins no receive, and finishes no job. */
+    bool has_failed_call;
     size_t job_count;
     struct job jobs[CACHE_MAX + TOPICS_MAX * BATCH];
 };
@@ -98,14 +99,28 @@ static void on_slot_end(void *ctx, enum grpc_status status, const char *text)
     struct slot *slot = ctx;
     (void)text;
     slot->is_open = false;
+    slot->member->has_failed_call |= status && slot != &slot->member->telemetry;
     if (status || slot == &slot->member->telemetry)
         slot->next_ms = mono_ms(slot->member) + RETRY_MS;
 }
 
+static void on_acknowledged(void *ctx, struct slice bytes)
+{
+    struct member *c = ctx;
+    struct arena arena = ARENA_EMPTY;
+    struct v2_ack_message_response response = {0};
+    err_t e = pb_decode(&v2_ack_message_response_pb, bytes, &arena, &response);
+    c->has_failed_call |= e || response.status->code != V2_CODE_OK;
+    err_free(e);
+    arena_done(&arena);
+}
+
 static void on_ack_end(void *ctx, enum grpc_status status, const char *text)
 {
-    (void)status, (void)text;
-    ((struct member *)ctx)->acks_open--;
+    struct member *c = ctx;
+    (void)text;
+    c->acks_open--;
+    c->has_failed_call |= status != GRPC_OK;
 }
 
 static bool open_slot(struct member *c, struct slot *slot)
@@ -193,7 +208,7 @@ static void receive(struct member *c, struct slot *slot, const char *topic)
 
 static void acknowledge(struct member *c, const struct job *job)
 {
-    static const struct channel_events events = {ignore_message, on_ack_end};
+    static const struct channel_events events = {on_acknowledged, on_ack_end};
     struct v2_ack_message_entry entry = {.receipt_handle = slice_text(job->handle)};
     struct v2_ack_message_request request = {
         .group = &(struct v2_resource){.name = SLICE(GROUP)},
@@ -251,30 +266,13 @@ static void step_member(struct member *c)
             receive(c, &c->receives[i], g->topics[g->is_simple ? c->turn++ % g->topic_count : i]);
 }
 
-/* A jump of the clocks ends the invisible time of all that a consumer holds. */
-static void allow_repeats(const struct member *c)
-{
-    for (const struct job *job = c->jobs; job < c->jobs + c->job_count; job++)
-        if (job->send) job->send->may_repeat |= 1U << c->group->reader;
-}
-
-static void step(struct model *m, void *state)
-{
-    struct stock_group *g = state;
-    for (struct member *c = g->members; c < g->members + MEMBERS; c++) {
-        if (g->skipped_ms != m->skipped_ms) allow_repeats(c);
-        if (c->channel) step_member(c);
-    }
-    g->skipped_ms = m->skipped_ms;
-}
-
 /* --- life --- */
 
 static void connect_member(struct member *c)
 {
     struct channel_options options = {SLICE(GROUP_PROXY), NULL, 64 << 20, CALL_MS};
     c->channel = channel_new(c->loop, &options);
-    c->is_paused = false;
+    c->is_paused = c->has_failed_call = false;
 }
 
 static void disconnect_member(struct member *c)
@@ -294,6 +292,29 @@ static void start_member(struct member *c)
 {
     snprintf(c->id, sizeof c->id, GROUP "-%d", ++c->group->started);
     connect_member(c);
+}
+
+/* A jump of the clocks ends the invisible time of all that a consumer holds. */
+static void allow_repeats(const struct member *c)
+{
+    for (const struct job *job = c->jobs; job < c->jobs + c->job_count; job++)
+        if (job->send) job->send->may_repeat |= 1U << c->group->reader;
+}
+
+static void step(struct model *m, void *state)
+{
+    struct stock_group *g = state;
+    for (struct member *c = g->members; c < g->members + MEMBERS; c++) {
+        if (g->skipped_ms != m->skipped_ms) allow_repeats(c);
+        /* The proxy renews a message that a failed call has lost for as long as the client lives.
+         */
+        if (c->channel && c->has_failed_call && m->has_faults && !g->is_simple && !c->is_paused) {
+            kill_member(c);
+            start_member(c);
+        }
+        if (c->channel) step_member(c);
+    }
+    g->skipped_ms = m->skipped_ms;
 }
 
 static bool has_no_calls(void *member)
@@ -357,17 +378,6 @@ static void start(struct model *m, void *state)
     }
 }
 
-/* The proxy renews a message that was lost with a connection for as long as its client lives. */
-static void replace_members(struct model *m, void *state)
-{
-    struct stock_group *g = state;
-    for (struct member *c = g->members; m->has_faults && c < g->members + MEMBERS; c++) {
-        kill_member(c);
-        start_member(c);
-    }
-    if (m->has_faults) model_run_for(m, RETURN_MS);
-}
-
 static void stop(struct model *m, void *state)
 {
     struct stock_group *g = state;
@@ -381,7 +391,6 @@ const struct workload stock_grpc_workload = {
     .state_bytes = sizeof(struct stock_group),
     .start = start,
     .step = step,
-    .settle = replace_members,
     .stop = stop,
     .operations = (const struct operation[]){{"kill-consumer", kill_consumer},
                                              {"reconnect-consumer", reconnect_consumer},
