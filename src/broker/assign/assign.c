@@ -5,6 +5,7 @@
 #include "broker/assign/coordinator.h"
 #include "broker/assign/sharers.h"
 #include "broker/assign/topic_queues.h"
+#include "broker/classes/share.h"
 #include "codec/body/body_assignment.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
@@ -50,6 +51,14 @@ static bool place_of(const struct sharing *s, struct slice client, size_t *out)
     for (*out = 0; *out < s->clients_count; ++*out)
         if (slice_eq(s->clients[*out], client)) return true;
     return false;
+}
+
+/* The retry topic has the copies that a collector must read, wherever they are. */
+static bool collects_retries(struct broker *b, const struct assignment_query *q)
+{
+    if (!topic_name_is_retry(q->topic)) return false;
+    const struct member *asker = classes_find_member(b, &(struct class_request){.group = q->group, .client_id = q->client_id});
+    return asker && share_elects_collector(b, asker);
 }
 
 /* --- the shares --- */
@@ -116,7 +125,7 @@ static bool divide(struct broker *b, const struct assignment_query *q, struct sh
     s->mode = mode.mode;
     if (s->mode == MODE_PULL) topic_queues_for_pulls(b, q->topic, &s->queues, &s->count);
     if (q->model != MODEL_BROADCASTING && q->model != MODEL_CLUSTERING) return false;
-    if (q->model == MODEL_BROADCASTING || !b->cfg->broker.server_balances) {
+    if (q->model == MODEL_BROADCASTING || !b->cfg->broker.server_balances || collects_retries(b, q)) {
         give_all(s);
         return true;
     }
@@ -163,7 +172,7 @@ static void answer(void *ctx, bool known, const struct message_queue *queues, si
 {
     struct question *q = ctx;
     struct sharing s = {.queues = queues, .count = count, .arena = &q->arena};
-    if (known && count && is_sticky(q->broker, &q->query))
+    if (known && count && is_sticky(q->broker, &q->query) && !collects_retries(q->broker, &q->query))
         coordinator_get_table(q->broker, &q->query, queues, count, answer_sticky, q);
     else reply_assignments(q, known && divide(q->broker, &q->query, &s) ? &s.out : NULL);
 }

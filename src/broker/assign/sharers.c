@@ -1,8 +1,7 @@
 #include "broker/assign/sharers.h"
 
 #include "base/text.h"
-#include "broker/classes/share.h"
-#include "meta/names.h"
+#include "broker/classes/classes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,8 +38,6 @@ struct sharer_list sharers_find(struct broker *b, const struct assignment_query 
     {
         const struct member *m = MEMBER_OF(node);
         if (!member_takes_queues(m)) continue;
-        /* The retry topic has the copies for the members that subscribe to more. */
-        if (topic_name_is_retry(q->topic) && share_is_narrower(b, m)) continue;
         if (isolated && (m->class_id != class_id || !members_own_interest(g, m, q->topic)))
             continue;
         s.clients[s.count++] = slice_text(m->client->id);

@@ -285,6 +285,9 @@ static err_t admit(struct classes *table, struct member *member, uint64_t except
 err_t classes_admit_member(struct broker *b, struct rpc_conn *conn, struct slice group)
 {
     struct member *member = members_find(&b->members, conn, group);
+    bool is_first =
+        member && member->group->count == 1 && member->joined_ms == tasks_mono_ms(b->tasks);
+    if (is_first) share_begin_if_listed(feature_classes(b), group);
     err_t e = member ? admit(feature_classes(b), member, 0) : NULL;
     if (e) members_leave(&b->members, conn, (struct slice){NULL, 0}, group);
     return e;

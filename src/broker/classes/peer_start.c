@@ -1,7 +1,8 @@
 /* A class that is new on this broker may be old on the topic's other brokers, as after this broker
  * was added or was down. Its start offsets, which are those of the classes that came first, are
- * then moved back to the time of its creation there (invariant SC10). */
-#include "broker/classes/classes_state.h"
+ * then moved back to the time of its creation there (invariant SC10). For the same reason, the
+ * first class of a group in mode share learns the variants that have consumers there. */
+#include "broker/classes/share/share_state.h"
 
 #include "broker/cluster_client.h"
 #include "broker/disk/tier_reads.h"
@@ -18,12 +19,14 @@ struct peer_check {
     struct classes *table;
     char *group;
     uint64_t class_id;
-    struct map asked; /* names of brokers */
+    struct map asked;    /* names of brokers */
+    struct map variants; /* canonical text -> struct subscription_set */
     struct disk_wait disk;
     size_t pending;
     bool has_failed;
-    bool is_known;       /* another broker has the class, or one that it replaces */
-    size_t filter_index; /* with queue_id, the next queue to be moved back */
+    bool learns_variants; /* The class has the group's own offsets, which stay. */
+    bool is_known;        /* another broker has the class, or one that it replaces */
+    size_t filter_index;  /* with queue_id, the next queue to be moved back */
     int32_t queue_id;
     int64_t began_ms;
     int64_t since_ms[]; /* for each filter of the class */
@@ -78,12 +81,21 @@ static bool rewind_class(struct peer_check *check, const struct subscription_cla
     return true;
 }
 
+static void add_variants(const struct peer_check *check, struct subscription_class *class)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; class->group->shares && (entry = map_next(&check->variants, &at));) {
+        if (class_overlaps(entry->value, class))
+            share_join_class(class->group, entry->value, false);
+    }
+}
+
 static void finish_check(struct disk_wait *wait, bool stopping)
 {
     struct peer_check *check = LIST_OWNER(wait, struct peer_check, disk);
     struct broker *b = check->table->broker;
     struct subscription_class *class = stopping ? NULL : find_class(check);
-    bool is_unfinished = class && !rewind_class(check, class);
+    bool is_unfinished = class && !check->learns_variants && !rewind_class(check, class);
     if (is_unfinished && !tier_read_gives_up(b)) {
         disk_wait(b, wait);
         return;
@@ -93,9 +105,11 @@ static void finish_check(struct disk_wait *wait, bool stopping)
         class->awaits_peers = is_unfinished || (check->has_failed && !check->is_known &&
                                                 check->began_ms - class->created_ms < GIVE_UP_MS);
         if (!class->awaits_peers) class_file_mark(class->group);
+        add_variants(check, class);
     }
     check->table->peer_checks--;
     map_done(&check->asked);
+    map_done_with(&check->variants, free);
     free(check->group);
     free(check);
 }
@@ -119,9 +133,24 @@ static bool may_succeed(const struct subscription_class *class, const struct cla
     return !report->successors.count;
 }
 
+static err_t read_variants(struct peer_check *check, const struct class_report *report)
+{
+    for (size_t i = 0; i < report->variants.count && check->variants.count < VARIANTS_MAX; i++) {
+        const struct class_variant *variant = &report->variants.items[i];
+        struct subscription_set *set = NULL;
+        if (variant->consumers <= 0) continue;
+        err_t e = subscription_set_new(variant->filters.items, variant->filters.count, &set);
+        if (e) return e;
+        free(map_put(&check->variants, set->text, set));
+        check->is_known = true;
+    }
+    return NULL;
+}
+
 static err_t read_class(struct peer_check *check, const struct subscription_class *class,
                         const struct class_report *report)
 {
+    if (check->learns_variants) return read_variants(check, report);
     bool is_same = subscription_id_parse(report->id) == class->set->id;
     if (report->age_ms <= 0 || !(is_same || may_succeed(class, report))) return NULL;
     struct subscription_class other = {.group = class->group};
@@ -197,11 +226,13 @@ void peer_start_continue(struct subscription_class *class)
     check->table->peer_checks++;
     class->next_check_ms = INT64_MAX;
     int64_t listed_ms = class_listing_since(class);
-    check->is_known = listed_ms < class->created_ms;
+    check->learns_variants = class->group->shares && class_has_group_name(class);
+    check->is_known = !check->learns_variants && listed_ms < class->created_ms;
     for (size_t i = 0; i < class->set->count; i++) {
         struct slice topic = class->set->filters[i].topic;
         check->since_ms[i] = listed_ms;
-        if (!skips_messages(class, topic) || !topic_peers_can_ask(b)) continue;
+        bool must_ask = check->learns_variants || skips_messages(class, topic);
+        if (!must_ask || !topic_peers_can_ask(b)) continue;
         check->pending++;
         topic_peers_visit(b, topic, (struct topic_peers_visitor){ask_peer, finish_step, check});
     }

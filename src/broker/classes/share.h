@@ -44,9 +44,6 @@ bool share_end_read(struct share_read *read, const struct read_request *request,
 /* Returns whether the member is told that it is alone, so that it pulls every queue. */
 bool share_elects_collector(struct broker *b, const struct member *member);
 
-/* Returns whether another member of its class subscribes to all that this one does, and more. */
-bool share_is_narrower(const struct broker *b, const struct member *member);
-
 struct pull_turn {
     bool may_read;
     int64_t wait_ms; /* The longest wait of the pull. */

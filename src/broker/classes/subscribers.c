@@ -368,6 +368,7 @@ err_t subscriber_from_proxy(struct classes *table, const struct call *call,
     note_pop(table, subscriber, call->conn, UNLISTED_LIFE_MS);
     bool must_check = is_new || subscriber->refused;
     err_t e = must_check ? check_subscriber(table, group, subscriber, is_new) : NULL;
+    if (is_new && subscribers_of(table, group)->count == 1) share_begin_if_listed(table, group);
     if (is_new) share_begin_if_different(table, group, subscriber->set->id);
     if (!e) *out = subscriber;
     return e;

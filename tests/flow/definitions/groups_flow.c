@@ -285,6 +285,26 @@ TEST(shared_groups, each_class_reads_a_new_group_from_the_start_even_if_the_othe
     managed_free(m);
 }
 
+TEST(shared_groups, a_new_broker_group_keeps_the_messages_of_a_version_that_connects_later)
+{
+    struct managed *m = start_with_group(1, NULL);
+    struct class_consumer running[] = {join(m, A, "A:x"), join(m, A, "A:x||y")};
+    managed_start(m, B);
+    managed_settle(m);
+    kinds_send(m, B, "A", 0, "y");
+    struct class_consumer old = join(m, B, "A:x");
+    EXPECT_TEXT(slice_text(consumer_poll(&old)), "");
+    managed_settle(m);
+    EXPECT_TEXT(slice_text(consumer_poll(&old)), "");
+    consumer_leave(&old);
+    struct class_consumer new = join(m, B, "A:x||y");
+    EXPECT_TEXT(slice_text(consumer_poll(&new)), "y");
+    consumer_leave(&new);
+    for (int i = 0; i < 2; i++)
+        consumer_leave(&running[i]);
+    managed_free(m);
+}
+
 TEST(shared_groups, an_offline_group_starts_a_new_broker_group_at_its_first_message)
 {
     struct managed *m = start_with_group(1, NULL);

@@ -2,7 +2,9 @@
 #include "broker/classes/share/share_state.h"
 
 #include "base/log.h"
+#include "broker/classes/listing.h"
 #include "broker/classes/share/rules.h"
+#include "broker/definitions/definitions.h"
 #include "broker/feature.h"
 #include "broker/members/tally.h"
 
@@ -73,6 +75,16 @@ void share_begin_if_different(struct classes *table, struct slice name, uint64_t
     if (table->handled_disagreements == disagreements) return;
     table->handled_disagreements = disagreements;
     share_begin_unless_equal(table, name, newcomer_id);
+}
+
+void share_begin_if_listed(struct classes *table, struct slice name)
+{
+    struct broker *b = table->broker;
+    if (!definitions_are_managed(b) || classes_mode(b, name) != CONSISTENCY_SHARE) return;
+    if (!class_listing_count_absent(b, name)) return;
+    begin(table, name, 0);
+    struct subscription_class *class = class_by_slot(class_group_find(table, name), 0);
+    if (class) peer_start_begin(class);
 }
 
 void share_note_other_filter(struct broker *b, struct slice name,
@@ -238,5 +250,6 @@ void share_tend_group(struct class_group *group)
 bool share_is_over(const struct class_group *group)
 {
     const struct subscription_class *class = group->classes[0];
-    return group->count == 1 && class_has_group_name(class) && class->variant_count <= 1;
+    return group->count == 1 && class_has_group_name(class) && class->variant_count <= 1 &&
+           !class->awaits_peers;
 }

@@ -78,6 +78,10 @@ void share_begin_if_different(struct classes *table, struct slice group, uint64_
 /* Does the same if its consumers differ, whenever that was found. */
 void share_begin_unless_equal(struct classes *table, struct slice group, uint64_t newcomer_id);
 
+/* Gives a group in mode share a class for its first consumer here, if the cluster lists classes of
+ * it on other broker groups. Their consumers may only be slower to connect. */
+void share_begin_if_listed(struct classes *table, struct slice group);
+
 /* Returns the class that a consumer with this set joins, and makes the set one of its variants.
  * Returns NULL if it needs a new class. */
 struct subscription_class *share_join_class(struct class_group *group,

@@ -39,13 +39,6 @@ bool share_elects_collector(struct broker *b, const struct member *member)
     return is_collector(class, rpc_conn_id(member->client->conn));
 }
 
-bool share_is_narrower(const struct broker *b, const struct member *member)
-{
-    const struct subscription_class *class = class_of_member(b, member);
-    const struct variant *variant = class ? variants_find(class, member->compared_id) : NULL;
-    return variant && variant->is_narrower;
-}
-
 /* --- holders --- */
 
 /* A request about a queue for which turns apply. */
