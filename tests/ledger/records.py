@@ -48,6 +48,7 @@ class Reader:
     source: str = ""
     only_fate: str = ""
     ordered: bool = False
+    other_tag: str = ""  # Of a consumer in its group, which may get a message in its place.
 
     @property
     def name(self):
@@ -97,8 +98,9 @@ class Ledger:
                 self.announcements[loss["group"], loss["name"]].append(entry)
 
     def received(self, reader):
+        names = reader.name, dataclasses.replace(reader, tag=reader.other_tag).name
         with self.lock:
-            return collections.Counter(entry for entry, _ in self.deliveries[reader.name])
+            return collections.Counter(e for name in names for e, _ in self.deliveries[name])
 
     def due(self, reader):
         with self.lock:

@@ -63,6 +63,12 @@ READERS = [
     Reader("java", "push", "readings", "meters"),
     Reader("mqtt", "qos1", "display", "meters"),
 ]
+# Two versions of an application in the default mode. Releases up to 0.4.0 skip their messages.
+SHARING_READERS = [
+    Reader("java", kind, f"share-{kind}", "Orders", tag, "flaky", other_tag=other)
+    for kind in ("push", "grpc_simple")
+    for tag, other in ("a*", "*a")
+]
 RETRY_POLICY = json.dumps({"type": "CUSTOMIZED", "customizedRetryPolicy": {"next": [1000] * 18}})
 
 

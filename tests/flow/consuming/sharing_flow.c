@@ -411,6 +411,23 @@ TEST(sharing, an_ordered_queue_goes_on_when_the_other_version_has_left)
     stop(&s);
 }
 
+TEST(sharing, a_class_has_256_variants)
+{
+    struct fleet s = start();
+    struct pop_header h = pop_fields(s.f);
+    char tags[16];
+    h.topic = SLICE("A");
+    for (int i = 0; i <= 256; i++) {
+        if (i == 256) classes_watch_log();
+        h.exp = slice_of(tags, (size_t)snprintf(tags, sizeof tags, "x||t%d", i));
+        h.born_time = tasks_wall_ms(rpc_tasks(s.f->loop));
+        EXPECT_EQ(pop_with(s.f, &h).code, RESPONSE_POLLING_TIMEOUT);
+    }
+    classes_expect_log("class.too_many_subscriptions");
+    EXPECT_EQ(classes_of(s.f).classes.items[0].variants.count, 256);
+    stop(&s);
+}
+
 /* --- mode isolate --- */
 
 static struct fleet replace_in_isolate(const char *old, const char *new)
