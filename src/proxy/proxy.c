@@ -48,7 +48,7 @@ static void authorize_and_serve(struct request *r, const struct principal *princ
 {
     bool has_id = !is_blank(r->client_id);
     client_key_bind(r, principal);
-    presence_note_call(r->client);
+    client_note_call(r->client);
     err_t e = access_authorize(r);
     if (e) access_refuse(r, e);
     else if (has_id) user_limits_serve(r);
@@ -138,7 +138,7 @@ static void gone(void *ctx, struct grpc_call *c)
         telemetry_gone(ctx, c);
     } else if (*data == CALL_REQUEST) {
         struct request *r = grpc_call_data(c);
-        presence_note_cut(clients_find(&r->proxy->clients, r->client_id));
+        client_note_cut(clients_find(&r->proxy->clients, r->client_id));
         leave_request(r);
     }
 }
@@ -193,7 +193,6 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     user_limits_init(p);
     clients_init(&p->clients, p);
     handles_init(&p->handles, p);
-    presence_init(p);
     transactions_init(&p->transactions, p);
     questions_init(&p->questions, p);
     saver_init_config(&p->config_saver, o->fs, p->tasks, o->config, CONFIG_PROXY);

@@ -154,6 +154,14 @@ void proxy_answer_name_server(void *proxy, struct call *call);
 #include "proxy/rpcs.def"
 #undef RPC
 
+/* --- the receives of a client: consume/poll.c and batch_size.c --- */
+/* The client holds a message less, so its paused receives may go on. */
+void poll_note_room(struct proxy *proxy, struct client *client);
+/* Returns whether the client waits for messages and holds none. */
+bool poll_is_client_idle(const struct proxy *proxy, const struct client *client);
+/* The client is about to be freed. Its receives go on without it. */
+void poll_forget_client(struct client *client);
+
 /* --- streams --- */
 void telemetry_begin(struct proxy *p, struct grpc_call *call);
 void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice bytes);

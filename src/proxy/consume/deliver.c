@@ -12,6 +12,7 @@
 #include "proxy/checks.h"
 #include "proxy/produce/message_in.h"
 #include "proxy/consume/message_out.h"
+#include "proxy/session/presence.h"
 
 #include <stdlib.h>
 
@@ -266,6 +267,7 @@ void delivery_send(const struct delivery *d)
         return;
     }
     if (c && !d->question->auto_renew) count_leased(c, d);
+    if (d->question->auto_renew) presence_watch(r->proxy);
     send_status(r, status_ok(r));
     for (size_t i = 0; i < d->count; i++) {
         struct v2_receive_message_response response = {.content_case = V2_RECEIVE_MESSAGE_RESPONSE_MESSAGE, .message = d->messages[i]};

@@ -1,7 +1,6 @@
 #include "proxy/consume/consumption.h"
 
 #include "base/log.h"
-#include "proxy/consume/poll.h"
 
 #include <stdlib.h>
 
@@ -117,7 +116,6 @@ void handles_add(struct handles *all, struct client *c, const struct held_messag
     prefetch_note_delivery(&c->prefetch, c->held, h->delivered_ms);
     h->position = ++c->held;
     if (!c->held_since_ms) c->held_since_ms = h->message.handle.pop_ms;
-    presence_watch(all->proxy);
     h->reconsume_times = reconsume_times;
     list_init(&h->waiting);
     list_add(&c->handles, &h->node);

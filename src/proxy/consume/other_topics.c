@@ -1,5 +1,10 @@
-#include "proxy/consume/other_topics.h"
-
+/* Ends a SimpleConsumer's waiting receive when another of its topics has a message.
+ *
+ * The SDKs receive from one topic at a time, in turn or at random. While such a receive waits, each
+ * topic without an open receive has a *lookout*: a poll that waits at the brokers like any other,
+ * but never pops. When a broker answers it, the client's receives end empty until it asks for that
+ * topic. Thread: proxy loop.
+ */
 #include "auth/auth.h"
 #include "base/backoff.h"
 #include "base/memory_budget.h"

@@ -5,9 +5,9 @@
 #include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
-#include "proxy/consume/other_topics.h"
 #include "proxy/status.h"
 #include "proxy/consume/subscription.h"
+#include "proxy/session/presence.h"
 
 #include <stdlib.h>
 

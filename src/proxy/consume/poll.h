@@ -31,13 +31,6 @@ void poll_begin(struct request *r, const struct poll_question *q);
 /* The same for lite topics (lite_receive.c): their broker knows what there is for the client, and is asked alone. */
 void lite_poll_begin(struct request *r, const struct poll_question *q);
 
-/* The client holds a message less, so its paused receives may go on (batch_size.c). */
-void poll_note_room(struct proxy *proxy, struct client *client);
-/* Returns whether the client waits for messages and holds none (batch_size.c). */
-bool poll_is_client_idle(const struct proxy *proxy, const struct client *client);
-/* The client is about to be freed. Its receives go on without it. */
-void poll_forget_client(struct client *client);
-
 /* --- what a pop brought, deliver.c --- */
 
 struct dropped;

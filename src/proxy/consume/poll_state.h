@@ -39,7 +39,7 @@ struct poll {
     struct request *request;
     struct client *client;           /* NULL: it has gone, or this is a lookout */
     struct list_node in_client;
-    bool is_lookout;                 /* See other_topics.h. */
+    bool is_lookout;                 /* See other_topics.c. */
     bool has_waited;                 /* Its first pops have found nothing. */
     struct timer resume;             /* armed: it is paused, because its client holds enough */
     struct poll_question q;
@@ -87,6 +87,16 @@ bool batch_has_room(const struct poll *poll);
 void batch_await_room(struct poll *poll);
 /* Returns how many messages the poll's next pop asks for. */
 int32_t batch_size(const struct poll *poll, const struct branch *branch);
+
+/* --- other_topics.c --- */
+/* These report the steps of a receive. They act in a later loop iteration. */
+void other_topics_note_begin(const struct poll *receive);
+void other_topics_note_wait(const struct poll *receive);
+void other_topics_note_end(const struct poll *receive);
+/* A broker has answered a lookout. */
+void other_topics_note_message(const struct poll *lookout);
+/* Ends the client's lookouts, and frees their state. */
+void other_topics_free(struct client *client);
 
 /* --- poll.c --- */
 /* One of its brokers has said yes. */

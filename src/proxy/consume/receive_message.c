@@ -5,6 +5,7 @@
 #include "proxy/consume/poll.h"
 #include "proxy/consume/subscription.h"
 #include "proxy/session/settings.h"
+#include "proxy/session/presence.h"
 
 struct receiving {
     struct poll_question question;

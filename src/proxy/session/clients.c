@@ -3,7 +3,6 @@
 #include "base/client_share.h"
 #include "base/memory_budget.h"
 #include "proxy/consume/lite_subscription.h"
-#include "proxy/consume/poll.h"
 
 #include "auth/auth.h"
 #include "base/log.h"
@@ -90,6 +89,16 @@ void clients_done(struct clients *all)
 }
 
 struct client *clients_find(const struct clients *all, struct slice id) { return map_get(&all->by_id, id); }
+
+void client_note_call(struct client *client)
+{
+    if (client) client->presence = (struct presence){.excluded_s = client->presence.excluded_s};
+}
+
+void client_note_cut(struct client *client)
+{
+    if (client) client->presence.is_cut = true;
+}
 
 size_t client_topic_bytes(struct slice topic, struct slice expression) { return TOPIC_BYTES + 2 * topic.n + expression.n; }
 

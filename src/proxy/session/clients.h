@@ -13,7 +13,6 @@
 #include "codec/subscription_set.h"
 #include "os/tasks.h"
 #include "proxy/consume/prefetch.h"
-#include "proxy/session/presence.h"
 
 struct grpc_call;
 struct proxy;
@@ -27,6 +26,15 @@ struct stream_of_client {
     const void *command;              /* The one that is being checked, or NULL. */
     struct principal principal;       /* by the headers of the call */
     struct client *client;            /* NULL: it has not told its settings, or is gone */
+};
+
+/* See presence.h. Seconds are counted by scans, so a stall of the proxy is nobody's silence. */
+struct presence {
+    int silent_s;
+    int cut_s;
+    int excluded_s;
+    bool is_cut;    /* A call was cancelled or lost its connection, and none has begun since. */
+    bool has_moved; /* Another proxy has the client now. */
 };
 
 struct client {
@@ -83,6 +91,9 @@ struct client *clients_find(const struct clients *c, struct slice id);
 /* With that id, made when there is none; its former settings are gone. Returns NULL, and changes nothing, if the client would grow
  * beyond its user's share. `settings_bytes` is the sum of client_topic_bytes(). */
 struct client *clients_put(struct clients *c, struct slice id, const struct principal *principal, size_t settings_bytes);
+/* A call of the client has begun, or was cut off. The client may be NULL. */
+void client_note_call(struct client *client);
+void client_note_cut(struct client *client);
 /* Estimates the memory for one topic of a client. */
 size_t client_topic_bytes(struct slice topic, struct slice expression);
 /* All topics of its settings, one call after the other. */

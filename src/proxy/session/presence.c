@@ -18,16 +18,6 @@ enum {
     RELEASED_PER_SCAN = 256, /* Clients. */
 };
 
-void presence_note_call(struct client *client)
-{
-    if (client) client->presence = (struct presence){.excluded_s = client->presence.excluded_s};
-}
-
-void presence_note_cut(struct client *client)
-{
-    if (client) client->presence.is_cut = true;
-}
-
 static void release_messages(struct proxy *proxy, struct client *client, const char *why)
 {
     log_info("client.messages_released id=\"%s\" messages=%lld why=\"%s\"", client->id,
@@ -141,12 +131,9 @@ static void scan(void *ctx)
     presence_watch(proxy);
 }
 
-void presence_init(struct proxy *proxy)
-{
-    timer_init(&proxy->presence_scan, scan, proxy);
-}
-
 void presence_watch(struct proxy *proxy)
 {
-    if (!proxy->presence_scan.armed) timer_start(proxy->tasks, &proxy->presence_scan, SCAN_MS);
+    if (proxy->presence_scan.armed) return;
+    timer_init(&proxy->presence_scan, scan, proxy);
+    timer_start(proxy->tasks, &proxy->presence_scan, SCAN_MS);
 }

@@ -13,22 +13,8 @@
 
 #include "base/slice.h"
 
-struct client;
 struct group_facts;
 struct proxy;
-
-/* Of one client. Seconds are counted by scans, so a stall of the proxy is nobody's silence. */
-struct presence {
-    int silent_s;
-    int cut_s;
-    int excluded_s;
-    bool is_cut;    /* A call was cancelled or lost its connection, and none has begun since. */
-    bool has_moved; /* Another proxy has the client now. */
-};
-
-/* The client may be NULL in both. */
-void presence_note_call(struct client *client);
-void presence_note_cut(struct client *client);
 
 /* How soon an exclusion, or its end, is noticed. */
 enum { EXCLUSION_CHECK_MS = 3000 };
@@ -37,7 +23,6 @@ enum { EXCLUSION_CHECK_MS = 3000 };
 bool presence_is_excluded(const struct proxy *proxy, const struct group_facts *group,
                           struct slice client_key);
 
-void presence_init(struct proxy *proxy);
 /* Scans the clients once a second, until no message is renewed any more. */
 void presence_watch(struct proxy *proxy);
 

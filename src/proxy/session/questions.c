@@ -9,7 +9,6 @@
 #include "codec/remoting/requests.h"
 #include "proxy/access/client_key.h"
 #include "proxy/consume/message_out.h"
-#include "proxy/consume/poll.h"
 #include "proxy/session/settings.h"
 
 #include <stdio.h>

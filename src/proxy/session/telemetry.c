@@ -76,7 +76,7 @@ void telemetry_gone(struct proxy *p, struct grpc_call *call)
 {
     struct stream_of_client *s = grpc_call_data(call);
     (void)p;
-    presence_note_cut(s->client);
+    client_note_cut(s->client);
     stream_free(s);
 }
 
@@ -352,7 +352,7 @@ void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice byt
     if (review_stream(p, s)) return;
     struct request *r = request_new(p, NULL, &telemetry_row, id);
     client_key_bind(r, &s->principal);
-    presence_note_call(r->client);
+    client_note_call(r->client);
     if (clients_said_goodbye(&p->clients, r->client_id)) {
         request_free(r);
         end(s, GRPC_OK, "%s", "");
