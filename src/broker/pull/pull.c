@@ -315,7 +315,7 @@ static void answer(struct broker *b, struct call *call, const struct pull_header
     note(b, call, h, name, r->next_offset, code_of(r->status, h->queue_offset), r->messages);
     if (r->status == READ_FOUND) stop_if_slow(b, h, r->behind_bytes);
     count_get(b, h, r);
-    quota_reader_charge(&(struct quota_reader){b, call, h->topic}, r->slice, r->slices);
+    quota_reader_charge(&(struct quota_reader){b, call, h->topic, h->consumer_group}, r->slice, r->slices);
     int64_t took_ms = call->held ? 0 : tasks_mono_ms(b->tasks) - call->begun_ms;
     if (took_ms > b->stats.get_longest_ms) b->stats.get_longest_ms = took_ms;
     reply_pull(b, call, h, code_of(r->status, h->queue_offset), status_names[r->status], r);

@@ -46,8 +46,6 @@ void quota_reader_allow(struct quota_reader *reader)
 {
     reader->max_messages = reader->max_bytes = INT32_MAX;
     reader->must_wait = false;
-    feature_quota_usage(reader->broker)->allowed_call = reader->call;
-    feature_quota_usage(reader->broker)->allowed_group = reader->group;
     if (!meter_has_limits(reader->broker, QUOTA_OUT)) return;
     struct meter meter;
     open_meter(reader, &meter);
@@ -80,11 +78,7 @@ void quota_reader_charge(const struct quota_reader *reader, const struct pinned 
     if (!count || !meter_is_needed(reader->broker, reader->broker->guard)) return;
     struct meter meter;
     struct quota_cost cost = {0};
-    const struct quota_usages *all = feature_quota_usage(reader->broker);
-    struct quota_reader named = *reader;
-    /* A pull is charged through a reader without a group. */
-    if (!named.group.n && all->allowed_call == reader->call) named.group = all->allowed_group;
-    open_meter(&named, &meter);
+    open_meter(reader, &meter);
     for (size_t i = 0; meter.record_count && i < count; i++) {
         for (struct slice rest = parts[i].bytes; rest.n >= RECORD_SMALLEST;) {
             size_t size = record_total_size(rest.p);

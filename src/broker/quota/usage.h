@@ -47,9 +47,6 @@ struct quota_usages {
     struct quota_usage *last[USAGE_KINDS];
     struct quota_usage *last_by_source;
     struct addr last_source;
-    /* Of the last quota_reader_allow(). The name is borrowed until that request is answered. */
-    const struct call *allowed_call;
-    struct slice allowed_group;
     struct map notes;     /* See throttling.h. */
     size_t delayed_bytes; /* See delay.h. */
 };
