@@ -35,11 +35,33 @@ err_t exclusions_check_reader(struct broker *b, const struct call *call, struct 
     return NULL;
 }
 
+static struct slice group_of(const struct call *call)
+{
+    return frame_get(call->frame, SLICE("consumerGroup"));
+}
+
+/* A consumer that wakes up goes on from its old offsets until its next rebalance. It would repeat
+ * what other consumers have done meanwhile, and move the group's offsets back. */
+static err_t check_not_silent(struct broker *b, const struct call *call)
+{
+    const struct client *client = members_client_of(&b->members, rpc_conn_id(call->conn));
+    if (!client || client->silence.state == CLIENT_ANSWERS) return NULL;
+    const struct member *member = members_find(&b->members, call->conn, group_of(call));
+    if (!member || member->model == MODEL_BROADCASTING || member_takes_queues(member)) return NULL;
+    return err_new(ERR_BUSY,
+                   "this consumer was silent, and others have its queues; it gets its share back "
+                   "within %d s",
+                   SILENCE_RETURN_MS / 1000);
+}
+
 err_t exclusions_check_request(struct broker *b, const struct call *call)
 {
+    bool is_pull = call->code == REQUEST_PULL_MESSAGE || call->code == REQUEST_LITE_PULL_MESSAGE;
+    err_t e =
+        is_pull || call->code == REQUEST_UPDATE_CONSUMER_OFFSET ? check_not_silent(b, call) : NULL;
     /* A proxy's clients share its notifications. */
-    if (!request_is_poll(call->code) || call->code == REQUEST_NOTIFICATION) return NULL;
-    return exclusions_check_reader(b, call, frame_get(call->frame, SLICE("consumerGroup")));
+    if (e || !request_is_poll(call->code) || call->code == REQUEST_NOTIFICATION) return e;
+    return exclusions_check_reader(b, call, group_of(call));
 }
 
 void exclusions_follow_group(struct broker *b, const struct group_config *before,

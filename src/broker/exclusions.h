@@ -16,7 +16,8 @@ bool exclusions_name_client(void *broker, struct slice group, struct slice clien
  * channel names no client, and passes. Errors: NO_PERMISSION. */
 err_t exclusions_check_reader(struct broker *b, const struct call *call,
                               struct slice group) MUST_CHECK;
-/* Does the same if the call, which has just arrived, is a pull or a pop. */
+/* Does the same if the call, which has just arrived, is a pull or a pop. It also refuses the pulls
+ * and commits of a member that silence has cost its queues. Errors: NO_PERMISSION, BUSY. */
 err_t exclusions_check_request(struct broker *b, const struct call *call) MUST_CHECK;
 
 /* Runs when the group has got a configuration. */

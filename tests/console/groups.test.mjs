@@ -99,6 +99,29 @@ test("shows_who_holds_which_queue_and_who_is_idle", async (t) => {
   await tab.sees("skylark admin why queue billing Orders");
 });
 
+test("excludes_a_member_and_lets_it_back", async (t) => {
+  const cluster = await t.cluster();
+  const tab = await t.tab(cluster);
+  async function excluded() {
+    const { members } = await cluster.admin("group", "describe", "mailer");
+    return members.filter(({ state }) => state === "excluded").map(({ clientId }) => clientId);
+  }
+  await tab.goto("/groups/mailer");
+  const row = tableOf(tab, "Members")
+    .getByRole("row")
+    .filter({ hasText: `mailer-2${HOSTILE}` });
+  await row.getByRole("button", { name: /^Exclude/ }).click();
+  await tab.page.locator("dialog").getByRole("button", { name: "Exclude", exact: true }).click();
+  await row.getByText("Excluded", { exact: true }).waitFor();
+  assert.deepEqual(
+    (await excluded()).map((id) => id.includes(HOSTILE)),
+    [true],
+  );
+  await row.getByRole("button", { name: /^Include/ }).click();
+  await tab.page.locator("dialog").getByRole("button", { name: "Include", exact: true }).click();
+  await waitForEqual(excluded, []);
+});
+
 test("warns_of_different_subscriptions_and_explains_them_once", async (t) => {
   const cluster = await t.cluster();
   await cluster.createTopic("Mixed");

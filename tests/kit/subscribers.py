@@ -11,8 +11,9 @@ prints events, one per line, with tabs between the fields:
     queues ID COUNT     (Java push consumers only: the queues of TOPIC that it was allocated)
 
 Each consumer has its own client id and connections. It fails a message whose body ends with the
-character MARK until the message has been retried FAILURES times. KINDS lists the kinds of each
-host: "assigned" and "pop" are push consumers with broker-side assignment.
+character MARK until the message has been retried FAILURES times. With -1, a Java consumer hangs in
+it. KINDS lists the kinds of each host: "assigned" and "pop" are push consumers with broker-side
+assignment.
 """
 
 import collections

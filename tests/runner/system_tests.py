@@ -12,6 +12,7 @@ COSTS = {
     "cluster/java_routes": (0.7, 150),
     "cluster/moves": (0.25, 80),
     "cluster/stock_tools": (0.6, 200),
+    "consuming/absent_consumers": (0.6, 200),
     "consuming/light_queues": (0.6, 100),
     "consuming/scaling": (0.7, 30),
     "mqtt/mqtt_cluster": (0.3, 150),

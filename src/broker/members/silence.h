@@ -19,8 +19,8 @@ enum {
     SILENCE_PROBE_MS = 16000,
     SILENCE_ANSWER_MS = 20000,
     /* A client that answers again stays out this long, and so drops its queues. Otherwise it would
-     * go on from its old offsets, and repeat all that other consumers have done meanwhile. It
-     * commits those offsets as it drops them, and the present owners commit theirs every 5 s. */
+     * go on from its old offsets, and repeat all that other consumers have done meanwhile. Its
+     * pulls and commits are refused until then (broker/exclusions.h). */
     SILENCE_RETURN_MS = 10000,
 };
 

@@ -64,6 +64,34 @@ TEST(silence, a_frozen_consumer_is_left_out_after_20_to_36_s_and_comes_back)
     }
 }
 
+static int32_t commit(struct caller *link)
+{
+    struct update_offset_header header = {.consumer_group = SLICE("G"), .topic = SLICE("T")};
+    struct answer *a =
+        caller_call(link, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &header, SLICE(""));
+    int32_t code = a->frame.code;
+    answer_free(a);
+    return code;
+}
+
+TEST(silence, a_consumer_that_wakes_up_cannot_use_its_old_offsets)
+{
+    struct team *t = start();
+    struct caller *link = t->members[1].links[0];
+    struct pull_header pull = {
+        .consumer_group = SLICE("G"), .topic = SLICE("T"), .max_msg_nums = 1};
+    freeze(t, 1, true);
+    wait_for(t, 1, false);
+    freeze(t, 1, false);
+    struct answer *a = caller_call(link, REQUEST_PULL_MESSAGE, &pull_kind, &pull, SLICE(""));
+    EXPECT_EQ(a->frame.code, RESPONSE_SYSTEM_BUSY);
+    answer_free(a);
+    EXPECT_EQ(commit(link), RESPONSE_SYSTEM_BUSY);
+    wait_for(t, 1, true);
+    EXPECT_EQ(commit(link), RESPONSE_SUCCESS);
+    team_stop(t);
+}
+
 TEST(silence, idle_consumers_and_pauses_of_19_s_cause_no_rebalance)
 {
     struct team *t = start();

@@ -42,6 +42,9 @@ public final class Subscribers {
         }
 
         boolean consume(String body, int reconsumeTimes) {
+            while (failures < 0 && body.endsWith(mark)) {
+                LockSupport.park();
+            }
             boolean fails = body.endsWith(mark) && reconsumeTimes < failures;
             report(fails ? "failed" : "consumed", id, body + "\t" + reconsumeTimes);
             return !fails;

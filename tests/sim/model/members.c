@@ -2,7 +2,11 @@
 #include "broker/classes/classes_state.h"
 #include "sim/model/consumers.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 enum { SHARED_READERS = PLAIN_POP + 1, EXTRA_MEMBERS = 2 * SHARED_READERS, ROLLOUT_MS = 2000 };
+enum { EXCLUDED_MS = 8000, SILENT_AFTER_MS = 37000, BACK_AFTER_MS = 11000, LINE_BYTES = 256 };
 
 /* --- further members of the shared groups --- */
 
@@ -14,13 +18,17 @@ struct extra_members {
 static void add_members(struct model *m, void *state)
 {
     struct extra_members *all = state;
+    struct sim_process *usual = m->client_process;
+    m->member_process = sim_process_new(m->sim, CLIENT_IP);
     m->history.readers[PLAIN_PULL].may_repeat = true;
     for (int i = 0; i < EXTRA_MEMBERS; i++) {
         int reader = i % SHARED_READERS;
         struct consumer_kind kind = {.is_simple = m->history.readers[reader].pops,
                                      .sends_back = reader == PLAIN_PULL,
                                      .feature = "second-member"};
+        m->client_process = kind.is_simple ? usual : m->member_process;
         all->each[i] = consumer_add(m, reader, kind);
+        m->client_process = usual;
         consumer_switch(all->each[i], model_draw(m, 2));
     }
 }
@@ -36,12 +44,92 @@ static void scale_groups(struct model *m, void *state)
     }
 }
 
+/* Returns the output of `group describe`, to be freed. */
+static char *describe_group(struct model *m, int reader)
+{
+    char line[LINE_BYTES];
+    bool has_succeeded;
+    snprintf(line, sizeof line, "group describe %s", m->history.readers[reader].name);
+    return command_output(m, line, &has_succeeded);
+}
+
+/* Returns the client id of a connected member other than the group's first, to be freed, or NULL.
+ */
+static char *find_extra_member(struct model *m, int reader)
+{
+    char first[LINE_BYTES], *found = NULL, *text = describe_group(m, reader);
+    snprintf(first, sizeof first, CLIENT_IP "@%s-%d", m->history.readers[reader].name, reader + 1);
+    for (char *rest = text; rest && !found;) {
+        const char *word = strsep(&rest, " \n");
+        if (strstr(word, CLIENT_IP "@") == word && strcmp(word, first) != 0)
+            found = must_strdup(word);
+    }
+    free(text);
+    return found;
+}
+
+static void change_exclusion(struct model *m, const char *verb, int reader, const char *client_id)
+{
+    char line[LINE_BYTES];
+    bool has_succeeded;
+    snprintf(line, sizeof line, "group %s %s %s", verb, m->history.readers[reader].name, client_id);
+    free(command_output(m, line, &has_succeeded));
+    if (has_succeeded) model_count(m, "changed exclusions", 1);
+}
+
+/* A fault may keep the member from being let back. The group's first member then does the work. */
+static void exclude_member(struct model *m, void *state)
+{
+    (void)state;
+    int reader = model_draw(m, SHARED_READERS);
+    char *client_id = find_extra_member(m, reader);
+    if (!client_id) return;
+    m->busy_until_ms = sim_now_ms(m->sim) + EXCLUDED_MS + ROLLOUT_MS;
+    change_exclusion(m, "exclude", reader, client_id);
+    model_run_for(m, model_draw(m, EXCLUDED_MS));
+    change_exclusion(m, "include", reader, client_id);
+    free(client_id);
+}
+
+static void expect_silence(struct model *m, bool is_expected)
+{
+    char *text = describe_group(m, PLAIN_PULL);
+    bool is_silent = strstr(text, " silent");
+    free(text);
+    model_count(m, "silent consumers", is_silent);
+    if (!m->has_faults && is_silent != is_expected)
+        ledger_fail(m->ledger, "wrong: a consumer is%s silent", is_silent ? "" : " not");
+}
+
+/* The freeze may outlast a lock. What a member had taken is consumed by another too. */
+static void freeze_members(struct model *m, void *state)
+{
+    (void)state;
+    char *member = find_extra_member(m, PLAIN_PULL);
+    if (!member) return;
+    free(member);
+    int64_t further_ms = model_draw(m, SILENT_AFTER_MS);
+    m->history.readers[ORDERED_PULL].may_repeat = true;
+    m->busy_until_ms = sim_now_ms(m->sim) + SILENT_AFTER_MS + further_ms + BACK_AFTER_MS;
+    sim_process_freeze(m->member_process, true);
+    model_run_for(m, SILENT_AFTER_MS);
+    expect_silence(m, true);
+    model_run_for(m, further_ms);
+    sim_process_freeze(m->member_process, false);
+    model_run_for(m, BACK_AFTER_MS);
+    expect_silence(m, false);
+}
+
 const struct workload members_workload = {
     .name = "members",
     .percent = 35,
     .state_bytes = sizeof(struct extra_members),
     .start = add_members,
-    .operations = (const struct operation[]){{"scale-groups", scale_groups}, {0}},
+    .operations = (const struct operation[]){{"scale-groups", scale_groups},
+                                             {"exclude-member", exclude_member},
+                                             {"freeze-members", freeze_members},
+                                             {0}},
+    .events = NAMES("changed exclusions", "silent consumers"),
     .features = NAMES("second-member"),
 };
 

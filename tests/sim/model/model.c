@@ -126,6 +126,7 @@ void model_skip_time(struct model *m, int64_t ms)
     m->skipped_ms += ms;
     m->history.jumped_ms = tasks_mono_ms(m->history.clock);
     sim_process_set_clock(m->client_process, m->skipped_ms);
+    if (m->member_process) sim_process_set_clock(m->member_process, m->skipped_ms);
     sim_process_set_clock(m->tool_process, m->skipped_ms);
     for (struct replica_group *g = m->groups[0]; g; g = g->next) {
         EACH_HOST(g, h)

@@ -65,6 +65,7 @@ struct model {
     struct group_proxy *proxy;           /* NULL until a workload needs it */
     struct loop *tool_loop;
     struct sim_process *tool_process, *client_process;
+    struct sim_process *member_process; /* of consumers that get frozen; may be NULL */
     struct active_workload active[WORKLOADS_MAX];
     int active_count;
     const char *file_text; /* of any file that a command reads; NULL: there is none */

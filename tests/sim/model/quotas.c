@@ -1,4 +1,4 @@
-/* quotas.c: the shared topics and the default user have low rates, and a producer exceeds them. */
+/* quotas.c: shared topics, groups and defaults have low rates, and a producer exceeds them. */
 #include "sim/model/side_producer.h"
 
 enum {
@@ -32,8 +32,9 @@ static void on_result(struct model *m, struct send *s, const char *error)
 
 static void limit_consumers(struct model *m, void *state)
 {
-    static const char *const subjects[] = {"--topic Plain", "--topic Fifo", "--default-topic",
-                                           "--default-user", "--default-group"};
+    static const char *const subjects[] = {
+        "--topic Plain",   "--topic Fifo",       "--default-topic",    "--default-user",
+        "--default-group", "--group plain-pull", "--group ordered-pop"};
     (void)state;
     const char *subject = subjects[model_draw(m, sizeof subjects / sizeof *subjects)];
     command_run(m, "quota set %s --messages-out %d", subject, 30 + model_draw(m, 60));
