@@ -60,9 +60,9 @@ void differences_check_losses(struct diagnosis *diagnosis)
     findings_set_topic(diagnosis, arena_copy(&diagnosis->answer->arena, slice_text(total->topic)));
     if (!findings_add(diagnosis, CAUSE_SUBSCRIBED_MESSAGES_SKIPPED, total->messages)) return;
     findings_describe(diagnosis,
-                      "group %.*s has skipped %s%lld messages while its consumers subscribed "
+                      "group %.*s has skipped %s%lld message%s while its consumers subscribed "
                       "differently, from %s to %s",
                       SLICE_ARG(diagnosis->group), total->is_exact ? "" : "up to ",
-                      (long long)total->messages, time_text(total->first_ms, first),
-                      time_text(total->last_ms, last));
+                      (long long)total->messages, total->messages == 1 ? "" : "s",
+                      time_text(total->first_ms, first), time_text(total->last_ms, last));
 }

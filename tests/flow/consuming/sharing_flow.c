@@ -1,6 +1,7 @@
 /* The default consistency mode, share, and how gone classes of mode isolate follow others. */
 #include "broker/classes/skips.h"
 #include "flow/consuming/classes_kit.h"
+#include "flow/operations/why_kit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,6 +95,20 @@ static const char *take(struct fleet *s, unsigned consumers)
         if (consumers >> i & 1) s->got[i][0] = 0;
     }
     return sorted;
+}
+
+/* Returns what `why group` finds for this cause, or "" if it does not name it. */
+static struct slice finding_of(struct flow *f, const char *cause)
+{
+    struct why_group_header header = {.consumer_group = SLICE("G")};
+    int32_t opaque =
+        caller_request(f->caller, REQUEST_WHY_GROUP, &why_group_kind, &header, SLICE(""));
+    struct why why = why_read(caller_reply(f->caller, opaque, SETTLE_MS), &f->arena, "");
+    for (size_t i = 0; i < why.causes.count; i++) {
+        if (slice_eq(why.causes.items[i].name, slice_text(cause)))
+            return why.causes.items[i].finding;
+    }
+    return SLICE("");
 }
 
 enum { FIRST = 1, SECOND = 2, ALL = 15 };
@@ -196,6 +211,7 @@ TEST(sharing, disjoint_subscriptions_are_classes_and_a_gone_one_keeps_its_messag
     EXPECT_GOT(&s, SECOND, "y0 y1");
     EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
     EXPECT_EQ(count_stored_retries(&s), 0);
+    why_expect_text(finding_of(s.f, "class_replaced"), "no consumer has subscribed to \"x\"");
     join(&s, 0, "A:x");
     run(&s, SETTLE_MS);
     EXPECT_GOT(&s, FIRST, "x0 x1");
@@ -301,6 +317,22 @@ TEST(sharing, an_orderly_consumer_gets_no_copy_and_the_loss_is_counted)
     EXPECT_GOT(&s, ALL, "x0 x1 y1");
     EXPECT_EQ(count_stored_retries(&s), 0);
     EXPECT_EQ(count_skipped(s.f), 1);
+    why_expect_text(finding_of(s.f, "subscriptions_unserved"), "keep their queues");
+    consumer_leave(&s.each[0]);
+    run(&s, 2 * ABSENCE_MS);
+    EXPECT_TEXT(finding_of(s.f, "subscriptions_unserved"), "");
+    why_expect_text(finding_of(s.f, "subscribed_messages_skipped"), "has skipped 1 message");
+    stop(&s);
+}
+
+TEST(sharing, why_names_the_subscriptions_only_while_they_differ)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    why_expect_text(finding_of(s.f, "subscriptions_differ"), "namely \"x\" of topic A (1 conn");
+    EXPECT_TEXT(finding_of(s.f, "subscribed_messages_skipped"), "");
+    consumer_leave(&s.each[0]);
+    run(&s, 2 * ABSENCE_MS);
+    EXPECT_TEXT(finding_of(s.f, "subscriptions_differ"), "");
     stop(&s);
 }
 
