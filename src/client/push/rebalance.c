@@ -217,6 +217,8 @@ static struct slice broker_to_ask(const struct topic_sub *s, const struct topic_
     return t->route.brokers.items[s->failures % t->route.brokers.count].name;
 }
 
+enum { UNLISTED_TRIES = 2 };
+
 static err_t take_members(struct topic_sub *s, const struct frame *f)
 {
     struct arena arena = ARENA_EMPTY;
@@ -229,6 +231,8 @@ static err_t take_members(struct topic_sub *s, const struct frame *f)
     if (!e && list.client_ids.count <= MEMBERS_MAX) {
         list_queues(&x, t);
         known = share_among(&x, list.client_ids.items, list.client_ids.count);
+        /* If heartbeats have not helped, it is left out on purpose: it was silent, or is excluded. Its share is then empty. */
+        known |= f->code == RESPONSE_SUCCESS && s->failures >= UNLISTED_TRIES;
         if (known) apply(&x);
         shares_done(&x);
     }
