@@ -58,14 +58,19 @@ TEST(group_advice, resets_an_offset_past_the_end)
     expect_cure(t, "offset_past_end", "reset-offset", NULL);
 }
 
-TEST(group_advice, isolates_subscriptions_and_then_ends_an_empty_class)
+TEST(group_advice, shares_the_messages_of_a_group_that_skips_them)
+{
+    struct team *t = start("subscriptionConsistency=warn");
+    kit_join(t, 1, "other");
+    expect_cure(t, "inconsistent_subscriptions", "share", NULL);
+}
+
+TEST(group_advice, ends_an_empty_class)
 {
     static const char *const ways[] = {"drop-class", "--heir"};
     for (size_t i = 0; i < 2; i++) {
-        struct team *t = start(NULL);
+        struct team *t = start("subscriptionConsistency=isolate");
         kit_join(t, 1, "other");
-        kit_follow_advice(t, "inconsistent_subscriptions", "isolate", NULL);
-        kit_expect_gone(t, "inconsistent_subscriptions");
         team_leave(t, 1);
         expect_cure(t, "class_without_members", ways[i], NULL);
     }

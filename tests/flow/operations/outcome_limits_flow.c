@@ -52,7 +52,7 @@ static void fill_marks(void *broker)
 
 TEST(outcome_limits, a_skip_beyond_the_record_is_possible_and_not_denied)
 {
-    struct team *t = team_start(1, 1, NULL);
+    struct team *t = team_start(1, 1, "subscriptionConsistency=warn");
     kit_join(t, 0, "new");
     kit_join(t, 1, "shipped");
     sim_call(t->world->brokers[0].loop, fill_marks, t->world->brokers[0].broker);

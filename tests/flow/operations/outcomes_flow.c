@@ -294,7 +294,7 @@ static void expect_story(struct team *t, const char *id, const char *event)
 
 TEST(outcomes, a_message_that_a_grpc_consumer_has_skipped_is_not_called_consumed)
 {
-    struct team *t = team_start(1, 1, NULL);
+    struct team *t = team_start(1, 1, "subscriptionConsistency=warn");
     kit_subscribe(t, "new");
     kit_subscribe(t, "shipped");
     kit_send(t, "shipped", 2);
@@ -314,7 +314,7 @@ TEST(outcomes, a_message_that_a_grpc_consumer_has_skipped_is_not_called_consumed
 
 TEST(outcomes, what_a_remoting_client_drops_stays_skipped_until_it_is_read_again)
 {
-    struct team *t = team_start(1, 1, NULL);
+    struct team *t = team_start(1, 1, "subscriptionConsistency=warn");
     kit_join(t, 0, "new");
     kit_join(t, 1, "shipped");
     kit_send(t, "shipped", 1);
