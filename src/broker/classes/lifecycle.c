@@ -88,8 +88,9 @@ static void mark_if_gone(struct subscription_class *class)
                  group, id);
         return;
     }
-    log_warn("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; its "
-             "messages count as lag until one returns or subscriptionClassReservedMillis has "
+    log_warn("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; the "
+             "messages that only it subscribes to count as lag until one returns or "
+             "subscriptionClassReservedMillis has "
              "passed. To drop it now: skylark admin group drop-class %s %s\"",
              group, id, group, id);
 }
