@@ -74,12 +74,12 @@ def render_headline(results: list[section.Result]) -> str:
     return "\n\n".join([*(result.headline for result in results if result.headline), machine])
 
 
-def replace_figures(path: pathlib.Path, figures: str) -> None:
-    before, _, rest = path.read_text().partition(BEGIN)
+def replace_figures(path: pathlib.Path, figures: str, begin: str = BEGIN) -> None:
+    before, _, rest = path.read_text().partition(begin)
     _, end, after = rest.partition(END)
     if not end:
-        raise SystemExit(f"{path} lacks the lines {BEGIN} and {END}")
-    path.write_text(f"{before}{BEGIN}\n\n{figures}\n\n{END}{after}")
+        raise SystemExit(f"{path} lacks the lines {begin} and {END}")
+    path.write_text(f"{before}{begin}\n\n{figures}\n\n{END}{after}")
 
 
 def write(out: pathlib.Path) -> str:

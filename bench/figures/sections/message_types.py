@@ -47,13 +47,13 @@ def configure_java_proxy(home: pathlib.Path, mode: str, namesrv: str, grpc_port:
     (home / "conf/rmq-proxy.json").write_text(json.dumps(proxy))
 
 
-def start_java_with_proxy(run: Run) -> Server:
+def start_java_with_proxy(run: Run, *own: str) -> Server:
     """Its name server is Skylark's, and is not counted. The proxy listens on all addresses."""
     java_broker.fetch_jars()
     directory = brokers.new_directory(run)
     names = servers.start(run.binary, directory, "namesrv")
     port = skylark.free_ports(1, together=6)[0] + 2
-    settings = [*brokers.JAVA_SETTINGS, SYNC_FLUSH, "enablePropertyFilter=true", "brokerName=b"]
+    settings = [*own, "brokerName=b"]
     settings += [f"namesrvAddr={names.namesrv}", f"storePathRootDir={directory}/store"]
     settings += [f"bindAddress={skylark.HOST}", f"brokerIP2={skylark.HOST}"]
     configure_java_proxy(directory, "local", names.namesrv, port + 2)
@@ -123,7 +123,8 @@ def measure(run: Run) -> Iterator[str]:
     with contextlib.ExitStack() as stack:
         sides = [stack.enter_context(brokers.start_skylark(run, SYNC_FLUSH))]
         if run.has_java:
-            sides.append(stack.enter_context(start_java_with_proxy(run)))
+            settings = *brokers.JAVA_SETTINGS, SYNC_FLUSH, "enablePropertyFilter=true"
+            sides.append(stack.enter_context(start_java_with_proxy(run, *settings)))
         for server in sides:
             prepare(server)
         rows = [measure_row(run, kind, sides) for kind in ROWS]
