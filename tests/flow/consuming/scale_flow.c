@@ -321,7 +321,7 @@ TEST(scale, wrong_options_and_names_are_refused_and_create_nothing)
         {"group scale G --allow-reorder", "needs --apply"},
         {"group scale G --allow-skip", "needs --apply"},
         {"group scale G --apply auto --broker 10.0.0.2:10911", "leave out --broker"},
-        {"group update G --consistency strict", "one of share|warn|reject|isolate|default"},
+        {"group update G --consistency strict", "one of warn|reject|isolate|share|default"},
         {"group create G --allocation AVG", "one of sticky|client"},
     };
     struct team *t = team_start(1, 1, NULL);

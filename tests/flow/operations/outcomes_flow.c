@@ -307,7 +307,7 @@ TEST(outcomes, a_message_that_a_grpc_consumer_has_skipped_is_not_called_consumed
     team_admin(t, "why message T new0 G", ADMIN_FINE, "has consumed the message");
     expect_story(t, "shipped1", "skipped");
     expect_story(t, "new0", "consumed");
-    kit_expect_causes(t, "inconsistent_subscriptions");
+    kit_expect_causes(t, "inconsistent_subscriptions subscribed_messages_skipped");
     expect_fact(t, "recentlySkipped", "2");
     team_stop(t);
 }
