@@ -272,7 +272,7 @@ void delivery_send(const struct delivery *d)
     for (size_t i = 0; i < d->count; i++) {
         struct v2_receive_message_response response = {.content_case = V2_RECEIVE_MESSAGE_RESPONSE_MESSAGE, .message = d->messages[i]};
         send(r, &response);
-        if (d->question->auto_renew) handles_add(&r->proxy->handles, c, &d->handles[i], d->reconsume_times[i]);
+        if (d->question->auto_renew) handles_add(&r->proxy->handles, c, &d->handles[i], d->reconsume_times[i], d->question->key);
     }
     send_end(r);
 }

@@ -12,9 +12,13 @@ enum { RENEW_AFTER_FAILED_CALL_MS = 300000 };
 /* Messages that were delivered closer together may have been started in any order. */
 enum { SAME_DELIVERY_MS = 100 };
 enum { SPREAD_MS = 60000 };
+/* A reply has arrived if its client still made a call this much later. */
+enum { REPLY_TRANSIT_MS = 3000 };
 
 struct held {
     struct list_node node;           /* of the client's */
+    struct list_node unconfirmed;    /* of the client's list of that name, or alone */
+    struct receive_key receive;      /* that it was delivered to */
     struct handles *all;
     struct client *client;           /* NULL: gone while a renewal is under way */
     char *key, *group, *topic, *text, *lite_topic;
@@ -26,6 +30,7 @@ struct held {
     int32_t reconsume_times;
     size_t renewals, failures;
     bool busy;                       /* a renewal or a client's request is under way */
+    bool may_be_lost;                /* its reply may not have reached the client */
     bool replaced;                   /* the message was delivered anew meanwhile */
     struct list waiting;             /* of struct waiting_request */
 };
@@ -72,10 +77,17 @@ static void use_text(struct held *h, struct slice text)
     if (!receipt_handle_parse(h->message.text, &h->message.handle)) h->message.handle = (struct receipt_handle){.log_offset = -1};
 }
 
+static void end_unconfirmed(struct held *h)
+{
+    list_remove(&h->unconfirmed);
+    list_node_init(&h->unconfirmed);
+}
+
 static void detach(struct held *h)
 {
     struct client *c = h->client;
     if (!c) return;
+    end_unconfirmed(h);
     list_remove(&h->node);
     h->client = NULL;
     c->held--;
@@ -96,7 +108,7 @@ static void held_free(struct held *h)
 
 void handles_done(struct handles *h) { map_done(&h->by_key); }
 
-void handles_add(struct handles *all, struct client *c, const struct held_message *m, int32_t reconsume_times)
+void handles_add(struct handles *all, struct client *c, const struct held_message *m, int32_t reconsume_times, struct receive_key receive)
 {
     struct held *former = find(all, slice_text(c->id), m);
     if (former && former->busy) former->replaced = true;   /* its end frees it */
@@ -119,8 +131,29 @@ void handles_add(struct handles *all, struct client *c, const struct held_messag
     h->reconsume_times = reconsume_times;
     list_init(&h->waiting);
     list_add(&c->handles, &h->node);
+    h->receive = receive;
+    list_add(&c->unconfirmed, &h->unconfirmed);
     map_put(&all->by_key, slice_text(h->key), h);
     buf_done(&key);
+}
+
+void handles_note_receive(struct client *c, struct receive_key receive)
+{
+    LIST_EACH(&c->unconfirmed, node) {
+        struct held *h = LIST_OWNER(node, struct held, unconfirmed);
+        if (h->receive.queue != receive.queue) continue;
+        h->may_be_lost |= receive.attempt && receive.attempt == h->receive.attempt;
+        end_unconfirmed(h);
+    }
+}
+
+void handles_note_cut(struct client *c)
+{
+    LIST_EACH(&c->unconfirmed, node) {
+        struct held *h = LIST_OWNER(node, struct held, unconfirmed);
+        int64_t age_ms = tasks_mono_ms(h->all->proxy->tasks) - h->delivered_ms;
+        h->may_be_lost |= age_ms <= c->presence.silent_s * INT64_C(1000) + REPLY_TRANSIT_MS;
+    }
 }
 
 static const struct held *oldest(const struct client *c) { return c->held ? LIST_OWNER(c->handles.head.next, struct held, node) : NULL; }
@@ -285,7 +318,7 @@ static void look_at(struct held *h, int64_t now)
     int64_t left_ms = consumption_left_ms(h->all->proxy, &h->message.handle);
     if (h->busy || left_ms > cfg->renew_ahead_ms) return;
     struct broker_peer *b = brokers_find(&h->all->proxy->brokers, h->message.handle.broker);
-    if (h->failures && h->failures >= (size_t)cfg->renew_retries) {
+    if (h->may_be_lost || (h->failures && h->failures >= (size_t)cfg->renew_retries)) {
         /* It is not renewed any more, but the client can use the handle until it expires. */
         if (left_ms <= 0) held_free(h);
         return;

@@ -23,6 +23,12 @@ struct handles {
                                       * -> struct held */
 };
 
+/* Identifies a receive. A push consumer has one open for each of its queues. */
+struct receive_key {
+    uint64_t queue;                  /* a hash of the queue that the request names */
+    uint64_t attempt;                /* a hash of its attempt_id; 0: it has none */
+};
+
 void handles_init(struct handles *h, struct proxy *p);
 void handles_done(struct handles *h);
 /* Returns the broker of the client's oldest message, or NULL. */
@@ -33,7 +39,12 @@ int64_t handles_oldest_ms(const struct handles *h, const struct client *c);
  * its calls, so this proxy knows neither what it holds nor whether it is silent. */
 bool handles_are_spread(const struct proxy *p, const struct client *c);
 /* From now on the message is renewed for the client. */
-void handles_add(struct handles *h, struct client *c, const struct held_message *m, int32_t reconsume_times);
+void handles_add(struct handles *h, struct client *c, const struct held_message *m, int32_t reconsume_times, struct receive_key receive);
+/* A reply can be lost on its way. Its messages are then not renewed, so they return when their invisible time ends.
+ * The client's next receive for that queue confirms the reply, unless it repeats the attempt_id, as the SDKs do after a timeout. */
+void handles_note_receive(struct client *c, struct receive_key receive);
+/* A call of the client was cut off. The unconfirmed replies since shortly before its last call may be lost. */
+void handles_note_cut(struct client *c);
 /* If a renewal or another request is using the message's handle, again(r) runs when that is over.
  * False: the handle is free. */
 bool handles_wait(struct handles *h, struct request *r, const struct held_message *m, void (*again)(struct request *r));

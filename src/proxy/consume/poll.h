@@ -15,6 +15,7 @@ struct poll_question {
     struct slice topic, group;
     struct expression filter;
     struct slice attempt_id;         /* p NULL: none */
+    struct receive_key key;
     struct slice broker;             /* where to begin; p NULL: anywhere */
     int32_t batch;
     int64_t invisible_ms;

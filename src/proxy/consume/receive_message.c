@@ -89,6 +89,12 @@ static bool lite_may_receive(struct request *r)
     return false;
 }
 
+static struct receive_key receive_key_of(const struct poll_question *q, int32_t queue_id)
+{
+    const uint64_t parts[] = {map_hash(q->topic), map_hash(q->broker), (uint64_t)queue_id};
+    return (struct receive_key){map_hash(slice_of(parts, sizeof parts)), q->attempt_id.n ? map_hash(q->attempt_id) : 0};
+}
+
 static void with_client(struct request *r, int64_t waited_ms)
 {
     const struct v2_receive_message_request *q = r->in;
@@ -111,6 +117,10 @@ static void with_client(struct request *r, int64_t waited_ms)
     v->question.group = q->group->name;
     v->question.attempt_id = q->attempt_id;
     v->question.broker = queue->broker ? queue->broker->name : (struct slice){NULL, 0};
+    if (v->question.auto_renew) {
+        v->question.key = receive_key_of(&v->question, queue->id);
+        handles_note_receive(r->client, v->question.key);
+    }
     v->question.batch = q->batch_size;
     v->question.fifo = r->client->fifo;
     v->question.lite = client_type_is_lite(r->client->type);

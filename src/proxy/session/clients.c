@@ -97,7 +97,9 @@ void client_note_call(struct client *client)
 
 void client_note_cut(struct client *client)
 {
-    if (client) client->presence.is_cut = true;
+    if (!client) return;
+    client->presence.is_cut = true;
+    handles_note_cut(client);
 }
 
 size_t client_topic_bytes(struct slice topic, struct slice expression) { return TOPIC_BYTES + 2 * topic.n + expression.n; }
@@ -120,6 +122,7 @@ struct client *clients_put(struct clients *all, struct slice id, const struct pr
         c = memory_table_add(must_zero(sizeof *c));
         c->id = must_dup(id);
         list_init(&c->handles);
+        list_init(&c->unconfirmed);
         list_init(&c->polls);
         map_put(&all->by_id, id, c);
         proxy_count(all->proxy, METRIC_PROXY_CLIENTS, 1);

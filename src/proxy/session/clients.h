@@ -57,6 +57,7 @@ struct client {
     struct pool_claim memory;         /* in its user's share of the tables */
     struct list handles;              /* of messages that are renewed for it (handles.h) */
     int64_t held;                     /* how many those are */
+    struct list unconfirmed;          /* those of them whose reply may still be on its way */
     int64_t held_since_ms;            /* wall; handles_add() has seen all later deliveries of this proxy. 0: none yet */
     int64_t spread_until_ms;          /* mono; see handles_are_spread() */
     int64_t finished_ms;              /* mono; when it last finished one of them. 0: never */

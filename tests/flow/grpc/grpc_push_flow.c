@@ -305,6 +305,65 @@ TEST(grpc_push, a_consumer_that_reconnects_keeps_its_messages)
     }
 }
 
+static size_t receive_attempt(struct grpc_world *w, int32_t queue_id, const char *attempt_id)
+{
+    struct v2_receive_message_request q = world_receive_request(w, "g", "T");
+    q.auto_renew = true;
+    q.message_queue->id = queue_id;
+    q.attempt_id = slice_text(attempt_id);
+    q.long_polling_timeout->seconds = 5;
+    return world_receive(w, "c", &q).count;
+}
+
+TEST(grpc_push, a_message_is_not_renewed_if_its_reply_may_be_lost)
+{
+    static const struct {
+        int32_t next_queue_id; /* of the receive after the reply */
+        const char *next_attempt_id;
+        bool is_cut;
+        size_t repeats;
+    } cases[] = {
+        {0, NULL, true, 1},  {0, "first", false, 1}, {0, "second", true, 0},
+        {0, NULL, false, 0}, {1, "second", true, 1},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct grpc_world *w = start(false);
+        tell_settings(w, "c");
+        send(w, 1);
+        EXPECT_EQ(receive_attempt(w, 0, "first"), 1);
+        if (cases[i].next_attempt_id)
+            EXPECT_EQ(receive_attempt(w, cases[i].next_queue_id, cases[i].next_attempt_id), 0);
+        if (cases[i].is_cut) world_reconnect(w);
+        sim_run_for(w->sim, 1000);
+        if (cases[i].is_cut) tell_settings(w, "c");
+        tell_settings(w, "other");
+        size_t repeats = 0;
+        for (int round = 0; round < 4 && !repeats; round++) {
+            beat(w, "c");
+            repeats += receive(w, "other").count;
+        }
+        EXPECT_EQ(repeats, cases[i].repeats);
+        grpc_world_stop(w);
+    }
+}
+
+/* A load balancer ends an idle stream, while a consumer with a full cache makes no receive. */
+TEST(grpc_push, a_cut_long_after_a_reply_repeats_nothing)
+{
+    struct grpc_world *w = start(false);
+    tell_settings(w, "c");
+    send(w, 1);
+    struct world_received held = receive(w, "c");
+    sim_run_for(w->sim, HEARTBEAT_MS);
+    beat(w, "c");
+    world_reconnect(w);
+    sim_run_for(w->sim, 1000);
+    tell_settings(w, "c");
+    sim_run_for(w->sim, 2 * HEARTBEAT_MS);
+    beat(w, "c");
+    expect_no_repeat(w, held.messages[0]);
+}
+
 TEST(grpc_push, a_consumer_that_moves_to_another_proxy_keeps_its_messages)
 {
     struct grpc_world *w = start(false);

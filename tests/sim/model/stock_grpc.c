@@ -29,6 +29,13 @@ struct slot {
     struct member *member;
     bool is_open;
     int64_t next_ms;
+    int attempt; /* of a receive; it is repeated after a timeout */
+};
+
+struct ack {
+    struct member *member;
+    struct job job;
+    bool has_failed;
 };
 
 struct member {
@@ -37,10 +44,9 @@ struct member {
     struct channel *channel; /* NULL while it has no connection. */
     char id[32];
     struct slot telemetry, receives[TOPICS_MAX];
-    int turn, acks_open;
+    int turn, acks_open, attempts;
     int64_t beat_ms;
     bool is_paused; /* It begins no receive, and finishes no job. */
-    bool has_failed_call;
     size_t job_count;
     struct job jobs[CACHE_MAX + TOPICS_MAX * BATCH];
 };
@@ -99,34 +105,49 @@ static void on_slot_end(void *ctx, enum grpc_status status, const char *text)
     struct slot *slot = ctx;
     (void)text;
     slot->is_open = false;
-    slot->member->has_failed_call |= status && slot != &slot->member->telemetry;
+    if (status != GRPC_DEADLINE_EXCEEDED) slot->attempt = 0;
     if (status || slot == &slot->member->telemetry)
         slot->next_ms = mono_ms(slot->member) + RETRY_MS;
 }
 
 static void on_acknowledged(void *ctx, struct slice bytes)
 {
-    struct member *c = ctx;
+    struct ack *ack = ctx;
     struct arena arena = ARENA_EMPTY;
     struct v2_ack_message_response response = {0};
     err_t e = pb_decode(&v2_ack_message_response_pb, bytes, &arena, &response);
-    c->has_failed_call |= e || response.status->code != V2_CODE_OK;
+    ack->has_failed = e || (response.status->code != V2_CODE_OK &&
+                            response.status->code != V2_CODE_INVALID_RECEIPT_HANDLE);
     err_free(e);
     arena_done(&arena);
 }
 
+static void job_done(struct job *job)
+{
+    free(job->body);
+    free(job->handle);
+}
+
+/* A push consumer repeats a failed acknowledgement. */
 static void on_ack_end(void *ctx, enum grpc_status status, const char *text)
 {
-    struct member *c = ctx;
+    struct ack *ack = ctx;
+    struct member *c = ack->member;
     (void)text;
     c->acks_open--;
-    c->has_failed_call |= status != GRPC_OK;
+    ack->job.send = NULL;
+    ack->job.done_ms = mono_ms(c) + RETRY_MS;
+    if ((status || ack->has_failed) && !c->group->is_simple)
+        c->jobs[c->job_count++] = ack->job;
+    else
+        job_done(&ack->job);
+    free(ack);
 }
 
 static bool open_slot(struct member *c, struct slot *slot)
 {
     if (slot->is_open || mono_ms(c) < slot->next_ms) return false;
-    *slot = (struct slot){c, true};
+    *slot = (struct slot){c, true, .attempt = slot->attempt ?: ++c->attempts};
     return true;
 }
 
@@ -195,17 +216,21 @@ static void receive(struct member *c, struct slot *slot, const char *topic)
 {
     static const struct channel_events events = {on_received, on_slot_end};
     struct v2_message_queue queue = {.topic = &(struct v2_resource){.name = slice_text(topic)}};
+    char attempt_id[64];
+    snprintf(attempt_id, sizeof attempt_id, "%s-%d", c->id, slot->attempt);
     struct v2_receive_message_request request = {
         .group = &(struct v2_resource){.name = SLICE(GROUP)},
         .message_queue = &queue,
         .batch_size = BATCH,
         .invisible_duration = &(struct v2_duration){.seconds = 10},
         .auto_renew = !c->group->is_simple,
+        .attempt_id = slice_text(c->group->is_simple ? NULL : attempt_id),
         .long_polling_timeout = &(struct v2_duration){.seconds = WAIT_S},
     };
     call(c, SERVICE "ReceiveMessage", &v2_receive_message_request_pb, &request, &events, slot);
 }
 
+/* Takes the job. */
 static void acknowledge(struct member *c, const struct job *job)
 {
     static const struct channel_events events = {on_acknowledged, on_ack_end};
@@ -215,17 +240,13 @@ static void acknowledge(struct member *c, const struct job *job)
         .topic = &(struct v2_resource){.name = slice_text(job->topic)},
         .entries = {&entry, 1},
     };
+    struct ack *ack = must_alloc(sizeof *ack);
+    *ack = (struct ack){c, *job};
     c->acks_open++;
-    call(c, SERVICE "AckMessage", &v2_ack_message_request_pb, &request, &events, c);
+    call(c, SERVICE "AckMessage", &v2_ack_message_request_pb, &request, &events, ack);
 }
 
 /* --- work --- */
-
-static void job_done(struct job *job)
-{
-    free(job->body);
-    free(job->handle);
-}
 
 static void start_job(struct member *c, struct job *job)
 {
@@ -248,7 +269,6 @@ static void work(struct member *c)
         }
         if (job->send) history_consume(&g->model->history, g->reader, job->send);
         acknowledge(c, job);
-        job_done(job);
     }
     c->job_count = kept;
 }
@@ -260,7 +280,7 @@ static void step_member(struct member *c)
     if (mono_ms(c) >= c->beat_ms) send_heartbeat(c);
     if (c->is_paused) return;
     work(c);
-    if (c->job_count >= (g->is_simple ? 1 : CACHE_MAX)) return;
+    if (g->is_simple ? c->job_count > 0 : c->job_count + (size_t)c->acks_open >= CACHE_MAX) return;
     for (int i = 0; i < (g->is_simple ? 1 : g->topic_count); i++)
         if (open_slot(c, &c->receives[i]))
             receive(c, &c->receives[i], g->topics[g->is_simple ? c->turn++ % g->topic_count : i]);
@@ -272,7 +292,7 @@ static void connect_member(struct member *c)
 {
     struct channel_options options = {SLICE(GROUP_PROXY), NULL, 64 << 20, CALL_MS};
     c->channel = channel_new(c->loop, &options);
-    c->is_paused = c->has_failed_call = false;
+    c->is_paused = false;
 }
 
 static void disconnect_member(struct member *c)
@@ -306,12 +326,6 @@ static void step(struct model *m, void *state)
     struct stock_group *g = state;
     for (struct member *c = g->members; c < g->members + MEMBERS; c++) {
         if (g->skipped_ms != m->skipped_ms) allow_repeats(c);
-        /* The proxy renews a message that a failed call has lost for as long as the client lives.
-         */
-        if (c->channel && c->has_failed_call && m->has_faults && !g->is_simple && !c->is_paused) {
-            kill_member(c);
-            start_member(c);
-        }
         if (c->channel) step_member(c);
     }
     g->skipped_ms = m->skipped_ms;
