@@ -49,8 +49,8 @@ static err_t check_not_silent(struct broker *b, const struct call *call)
     const struct member *member = members_find(&b->members, call->conn, group_of(call));
     if (!member || member->model == MODEL_BROADCASTING || member_takes_queues(member)) return NULL;
     return err_new(ERR_BUSY,
-                   "this consumer was silent, and others have its queues; it gets its share back "
-                   "within %d s",
+                   SILENCE_REMARK_PREFIX
+                   "and others have its queues; it gets its share back within %d s",
                    SILENCE_RETURN_MS / 1000);
 }
 

@@ -15,6 +15,19 @@ static void add_repeat(struct pull_history *history, struct pull_event event, bo
     history->repeat = event;
 }
 
+static uint64_t queue_bit(const struct queue_offsets *queue)
+{
+    return UINT64_C(1) << ((uint32_t)queue->queue_id % 64);
+}
+
+/* A consumer that gives up a queue leaves its long poll behind, and discards the reply. One that
+ * takes the messages pulls again at once. */
+static bool follows_abandoned_poll(const struct pull_history *history,
+                                   const struct queue_offsets *queue, const struct pull_note *pull)
+{
+    return (history->woken_queues & queue_bit(queue)) && pull->from == queue->last.from;
+}
+
 void pull_history_add(struct pull_history *history, const struct queue_offsets *queue,
                       const struct pull_note *pull, bool is_stuck)
 {
@@ -24,6 +37,7 @@ void pull_history_add(struct pull_history *history, const struct queue_offsets *
         if (queue->last.was_reset) {
             event.kind = PULL_WAS_RESET;
         } else if (pull->puller != queue->last.puller && pull->from >= queue->committed) {
+            if (follows_abandoned_poll(history, queue, pull)) return;
             event.kind = PULL_TOOK_OVER;
         }
         add_repeat(history, event, is_stuck);
@@ -71,7 +85,9 @@ void pull_history_follow(struct pull_history *history, const struct queue_offset
         history->jump = (struct pull_event){pull->at_ms, PULL_JUMPED, queue->queue_id, pull->from,
                                             queue->pulled};
     }
+    history->woken_queues &= ~queue_bit(queue);
     if (!pull->messages) return;
+    if (!pull->puller) history->woken_queues |= queue_bit(queue);
     follow_overlap(&history->overlap, queue, pull, next);
     if (pull->from != queue->pulled) return;
     int32_t *score = &history->one_short_score;

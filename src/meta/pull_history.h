@@ -43,6 +43,7 @@ struct pull_history {
     int32_t one_short_score; /* rises while the consumer offset is that of the last message */
     int64_t repeats;         /* in all queues, since the last pause of PULL_HISTORY_MS */
     int32_t takeovers;       /* in a row, at the offset of `repeat` */
+    uint64_t woken_queues;   /* Bit queue_id % 64: the last pull ended a wait with messages. */
     bool has_broadcast;
 };
 

@@ -133,7 +133,9 @@ static struct entry *entry_new(struct refusal r, int64_t now_ms)
     char address[ADDR_TEXT_MAX];
     struct slice *texts[TEXT_COUNT] = {TEXTS_OF(&r)};
     size_t bytes = 0;
-    r.address = slice_text(addr_format(&r.source, address));
+    /* A proxy passes on only its client's IP address. */
+    r.address = slice_text(r.source.port ? addr_format(&r.source, address)
+                                         : addr_format_ip(&r.source, address));
     r.count = 1;
     /* Cut, a name could become that of another user, who would then see the entry. */
     if (r.user.n > REFUSAL_TEXT_BYTES_MAX) r.user = SLICE("");

@@ -6,6 +6,7 @@
 
 #include "auth/rules/rules.h"
 #include "base/wrong_port.h"
+#include "codec/remoting/exclusion_refusal.h"
 #include "codec/remoting/request_facts.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
@@ -17,6 +18,13 @@ static bool is_send(int32_t code)
 {
     return code == REQUEST_SEND_MESSAGE || code == REQUEST_SEND_MESSAGE_V2 ||
            code == REQUEST_SEND_BATCH_MESSAGE;
+}
+
+/* Nothing is to be corrected, and the group's diagnosis names such consumers while it lasts. */
+static bool is_for_absent_consumer(const struct call_refusal *reply)
+{
+    return slice_starts(reply->reason, SLICE(EXCLUSION_REMARK_PREFIX)) ||
+           slice_starts(reply->reason, SLICE(SILENCE_REMARK_PREFIX));
 }
 
 static bool is_ordinary(const struct call_refusal *reply)
@@ -32,7 +40,7 @@ static bool is_ordinary(const struct call_refusal *reply)
     case RESPONSE_FLUSH_DISK_TIMEOUT:
     case RESPONSE_FLUSH_SLAVE_TIMEOUT:
     case RESPONSE_SLAVE_NOT_AVAILABLE: return is_send(reply->request_code); /* It is stored. */
-    default: return false;
+    default: return is_for_absent_consumer(reply);
     }
 }
 

@@ -31,7 +31,7 @@ void scale_drop_absent_members(struct job *j)
     s->members.count = kept;
 }
 
-/* --- stuck consumers --- */
+/* --- stuck consumers, and limits of the broker --- */
 
 static bool is_blocker(const struct why_cause *cause, const struct scale_topic *t)
 {
@@ -40,11 +40,21 @@ static bool is_blocker(const struct why_cause *cause, const struct scale_topic *
            (!cause->topic.n || slice_eq(cause->topic, t->name));
 }
 
+static bool is_throttle(const struct why_cause *cause, const struct scale_topic *t)
+{
+    return slice_eq(cause->topic, t->name) &&
+           (slice_eq(cause->name, SLICE("quota_reached")) ||
+            slice_eq(cause->name, SLICE("cold_reads_throttled")));
+}
+
 static void note_blocker(struct job *j, const struct why_cause *cause)
 {
     const struct scale *s = j->state;
     for (size_t i = 0; i < s->topics.count; i++) {
         struct scale_topic *t = &s->topics.items[i];
+        if (is_throttle(cause, t))
+            t->throttle =
+                job_text(j, "%.*s. %.*s.", SLICE_ARG(cause->finding), SLICE_ARG(cause->remedy));
         if (t->blocker.n || !is_blocker(cause, t)) continue;
         t->blocker =
             job_text(j, "%.*s. %.*s. ", SLICE_ARG(cause->finding), SLICE_ARG(cause->remedy));

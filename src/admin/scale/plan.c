@@ -227,7 +227,7 @@ static void plan_remedies(struct job *j, struct scale_topic *t, const struct cen
     }
     *queues = plan_queues(j, t);
     *pop = plan_pop(j, t, c);
-    if (!is_limited_by_queues(t) || t->wanted <= t->queues || t->blocker.n) return;
+    if (!is_limited_by_queues(t) || t->wanted <= t->queues || t->blocker.n || t->throttle.n) return;
     if (pop->changes && t->consumers && !t->ordered)
         t->recommended = REMEDY_POP;
     else if (queues->changes)
@@ -235,6 +235,16 @@ static void plan_remedies(struct job *j, struct scale_topic *t, const struct cen
 }
 
 /* --- advice --- */
+
+/* Messages that are being worked on, or wait for the next commit, count as lag too. */
+static bool keeps_up(const struct scale_topic *t)
+{
+    enum { COMMIT_INTERVAL_S = 5 };
+    const double sampling_error = 0.1;
+    if (t->lag <= t->queues && t->consume_rate >= t->produce_rate / 2) return true;
+    return (double)t->lag <= t->consume_rate * COMMIT_INTERVAL_S &&
+           t->consume_rate >= t->produce_rate * (1 - sampling_error);
+}
 
 static void describe_backlog(const struct scale_topic *t, struct buf *out)
 {
@@ -244,6 +254,10 @@ static void describe_backlog(const struct scale_topic *t, struct buf *out)
     if (t->consume_rate <= 0) {
         if (working)
             buf_put_text(out, "Nothing was consumed; 'skylark admin why group' says why. ");
+        return;
+    }
+    if (keeps_up(t)) {
+        buf_put_text(out, "The consumers keep up. ");
         return;
     }
     buf_put_text(out, "The backlog does not shrink. ");
@@ -287,6 +301,9 @@ static struct slice write_advice(struct job *j, const struct scale_topic *t)
     if (t->mode == SCALE_BROADCAST) {
         buf_put_text(&text, "Each broadcasting consumer gets every message and keeps its own "
                             "offsets, so more consumers do not help, and the lag is unknown.");
+    } else if (t->throttle.n) {
+        buf_printf(&text, "%.*sMore consumers do not help while %.*s", SLICE_ARG(t->blocker),
+                   SLICE_ARG(t->throttle));
     } else {
         if (t->blocker.n)
             buf_put_slice(&text, t->blocker);

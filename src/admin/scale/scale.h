@@ -91,6 +91,7 @@ struct scale_topic {
     bool has_fifo_group;
     struct slice skip_risk; /* why another group may skip messages in new queues; or empty */
     struct slice blocker;   /* sentences about a consumer that holds the lag; or empty */
+    struct slice throttle;  /* how a limit of the broker holds the group back; or empty */
 
     /* The rest is set by scale_plan(). */
     enum scale_mode mode;
@@ -146,7 +147,7 @@ void scale_survey(struct job *j, job_phase *next);
 void scale_sample(struct job *j, job_phase *next);
 /* Removes the silent and excluded members that j->replies to GET_GROUP_QUEUES name, and warns. */
 void scale_drop_absent_members(struct job *j);
-/* Asks the brokers for stuck consumers, sets each topic's `blocker`, then runs `next`. */
+/* Asks the brokers for what holds the lag, sets `blocker` and `throttle`, then runs `next`. */
 void scale_find_blockers(struct job *j, job_phase *next);
 /* Fills in the rest of each topic, and the warnings. Sends no request. */
 void scale_plan(struct job *j);

@@ -197,8 +197,11 @@ static void add_members(struct description *description, const struct census_gro
     const struct guests *guests = &description->census.walk.broker->guests;
     const struct guest *guest;
     for (size_t at = 0; group->guests && (guest = guests_next(guests, group->row.name, &at));) {
+        bool is_silent = !guest->row.held && guest->row.stalled_ms > 0;
         add_member(description,
-                   (struct member_summary){guest->row.client_id, true, description->popped_queues});
+                   (struct member_summary){guest->row.client_id, true,
+                                           is_silent ? 0 : description->popped_queues,
+                                           is_silent ? CONSUMER_SILENT : CONSUMER_ACTIVE});
     }
     int64_t shared = group->guests && description->pulled_queues ? 0 : description->popped_queues;
     const struct map_entry *entry;

@@ -94,19 +94,23 @@ static const char *explain_repeat(const struct diagnosis *diagnosis,
                "consumers assign() it";
     }
     return "the queue changed hands before they were committed, because a consumer restarted, was "
-           "killed, joined or left (a rebalance). Shut consumers down cleanly, and make them "
-           "idempotent";
+           "killed, joined or left (a rebalance)";
 }
 
 static void note_repeat(struct diagnosis *diagnosis, const struct pull_history *history)
 {
+    static const char start[] = "Messages may have been repeated";
     const struct pull_event *repeat = &history->repeat;
+    /* A rebalance or a reset moves all topics of a group, so one stands for the others. */
+    for (size_t i = 0; i < diagnosis->note_count; i++) {
+        if (slice_starts(slice_text(diagnosis->notes[i]), slice_text(start))) return;
+    }
     findings_note(diagnosis,
-                  "Messages may have been repeated (pulls that went back: %lld). %lld s ago, one "
-                  "went from offset %lld back to %s: %s",
-                  (long long)history->repeats, (long long)(age_ms(diagnosis, repeat) / SECOND_MS),
-                  (long long)repeat->pulled, name_position(diagnosis, repeat),
-                  explain_repeat(diagnosis, history));
+                  "%s (pulls that went back: %lld). %lld s ago, one went from offset %lld back to "
+                  "%s: %s",
+                  start, (long long)history->repeats,
+                  (long long)(age_ms(diagnosis, repeat) / SECOND_MS), (long long)repeat->pulled,
+                  name_position(diagnosis, repeat), explain_repeat(diagnosis, history));
 }
 
 static void report_restarts(struct diagnosis *diagnosis, const struct pull_history *history)

@@ -28,13 +28,12 @@ static const char *name_absentees(struct diagnosis *diagnosis, const struct abse
 }
 
 static void report_silent(struct diagnosis *diagnosis, const struct absentees *silent,
-                          int64_t asked_ms)
+                          int64_t silent_ms)
 {
     if (!silent->count || !findings_add(diagnosis, CAUSE_CONSUMER_SILENT, silent->count)) return;
     findings_describe(diagnosis,
                       "%s connected but silent, with no answer for %lld s, and so get%s no queues",
-                      name_absentees(diagnosis, silent),
-                      (long long)((tasks_mono_ms(diagnosis->broker->tasks) - asked_ms) / SECOND_MS),
+                      name_absentees(diagnosis, silent), (long long)(silent_ms / SECOND_MS),
                       silent->count > 1 ? "" : "s");
 }
 
@@ -52,14 +51,18 @@ static void report_excluded(struct diagnosis *diagnosis, const struct absentees 
 void membership_check_group(struct diagnosis *diagnosis)
 {
     struct absentees silent = {0}, excluded = {0};
-    int64_t others = 0, asked_ms = 0;
+    int64_t others = 0, silent_ms = INT64_MAX;
     const struct guest *guest;
     for (size_t at = 0; diagnosis->proxied &&
                         (guest = guests_next(&diagnosis->broker->guests, diagnosis->group, &at));) {
-        if (exclusions_name_client(diagnosis->broker, diagnosis->group, guest->row.client_id))
+        if (exclusions_name_client(diagnosis->broker, diagnosis->group, guest->row.client_id)) {
             add_absentee(diagnosis, &excluded, guest->row.client_id);
-        else
-            others++;
+            continue;
+        }
+        others++;
+        if (guest->row.held || guest->row.stalled_ms <= 0) continue;
+        add_absentee(diagnosis, &silent, guest->row.client_id);
+        if (guest->row.stalled_ms < silent_ms) silent_ms = guest->row.stalled_ms;
     }
     if (diagnosis->members) {
         MEMBERS_EACH(diagnosis->members, node)
@@ -72,11 +75,12 @@ void membership_check_group(struct diagnosis *diagnosis)
                 add_absentee(diagnosis, &excluded, slice_text(client->id));
             } else if (client->silence.state == CLIENT_SILENT) {
                 add_absentee(diagnosis, &silent, slice_text(client->id));
-                if (client->silence.asked_ms > asked_ms) asked_ms = client->silence.asked_ms;
+                int64_t ms = tasks_mono_ms(diagnosis->broker->tasks) - client->silence.asked_ms;
+                if (ms < silent_ms) silent_ms = ms;
             }
         }
     }
-    report_silent(diagnosis, &silent, asked_ms);
+    report_silent(diagnosis, &silent, silent_ms);
     report_excluded(diagnosis, &excluded, !others);
 }
 

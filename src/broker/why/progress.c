@@ -70,6 +70,20 @@ void progress_add_popped_facts(struct broker *broker, struct slice group,
     answer_fact(answer, "visibleTimestamp", "%lld", (long long)message->visible_ms);
 }
 
+bool progress_is_renewed(struct broker *broker, struct slice group,
+                         const struct popped_state *message)
+{
+    const struct client *client = members_client_of(&broker->members, message->conn_id);
+    if (message->postponed || !message->conn_id || (client && client->id)) return false;
+    if (message->visible_ms <= tasks_wall_ms(broker->tasks)) return false;
+    const struct guest *guest;
+    bool has_guests = false;
+    for (size_t at = 0; (guest = guests_next(&broker->guests, group, &at)); has_guests = true) {
+        if (guest->row.simple) return false;
+    }
+    return has_guests;
+}
+
 const char *progress_describe_popped(struct broker *broker, struct slice group,
                                      const struct popped_state *message, struct answer_text *answer)
 {
@@ -85,12 +99,15 @@ const char *progress_describe_popped(struct broker *broker, struct slice group,
             answer_format(answer, "; this is delivery %lld, and later FIFO messages wait for it",
                           (long long)message->redeliveries + 1);
     }
+    const char *holder = name_holder(broker, group, message, answer);
+    if (progress_is_renewed(broker, group, message))
+        return answer_format(answer, "was popped by %s and is not finished yet%s", holder, order);
     const char *reason = ". The consumer has failed or postponed it";
     if (!message->postponed) {
         reason = answer_format(answer, ". Its invisible time is %.1f s",
                                (double)clamped_minus(message->visible_ms, message->popped_ms) /
                                    SECOND_MS);
     }
-    return answer_format(answer, "was popped by %s and %s unless it is acknowledged%s%s",
-                         name_holder(broker, group, message, answer), when, order, reason);
+    return answer_format(answer, "was popped by %s and %s unless it is acknowledged%s%s", holder,
+                         when, order, reason);
 }

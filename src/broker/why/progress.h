@@ -24,6 +24,11 @@ size_t progress_count_proxied(const struct broker *broker, struct slice group);
 const char *progress_name_consumer(struct broker *broker, struct slice group, uint64_t conn_id,
                                    struct answer_text *answer);
 
+/* Returns whether a gRPC push consumer has the message. Its proxy then extends the invisible time,
+ * and its SDK acknowledges the message when the listener returns. */
+bool progress_is_renewed(struct broker *broker, struct slice group,
+                         const struct popped_state *message);
+
 /* Returns the part of a sentence that says which consumer holds an unacknowledged message, and when
  * it is delivered again. The answer owns the text. */
 const char *progress_describe_popped(struct broker *broker, struct slice group,

@@ -16,6 +16,7 @@ enum {
     /* Without running info, only commits show progress, and clients commit every 5 s. */
     SLOW_WITHOUT_RUNNING_INFO_MS = 15000,
     BLOCKING_REDELIVERIES = 2,
+    RENEWED_TOO_LONG_MS = 300000,
 };
 
 /* The consumers that say that they pull a queue. */
@@ -149,11 +150,30 @@ static const char *describe_later_pops(const struct diagnosis *diagnosis,
 {
     int64_t last_ms = queue->at.pops.popped_ms;
     if (!diagnosis->scope.online || held->postponed) return "";
+    if (progress_is_renewed(diagnosis->broker, diagnosis->group, held)) return "";
     if (is_quiet(queue, last_ms)) return ". The group has stopped receiving, so it may be stuck";
     int64_t held_ms = clamped_minus(tasks_wall_ms(diagnosis->broker->tasks), held->popped_ms);
     return held_ms >= queue->now_ms - last_ms + DIAGNOSIS_SLOW_MS
                ? ". The group keeps receiving without acknowledging it"
                : "";
+}
+
+/* A push consumer's messages wait in its cache for a thread, so their age says little while it
+ * finishes others. */
+static bool is_making_progress(const struct diagnosis *diagnosis, const struct popped_state *held)
+{
+    struct broker *broker = diagnosis->broker;
+    if (!progress_is_renewed(broker, diagnosis->group, held)) return false;
+    int64_t limit_ms = DIAGNOSIS_STUCK_MS; /* unless a proxy reports on the progress */
+    const struct guest *guest;
+    for (size_t at = 0; (guest = guests_next(&broker->guests, diagnosis->group, &at));) {
+        const struct guest_row *row = &guest->row;
+        if (row->held <= 0) continue;
+        if (row->stalled_ms >= DIAGNOSIS_STUCK_MS || row->held_ms >= RENEWED_TOO_LONG_MS)
+            return false;
+        limit_ms = RENEWED_TOO_LONG_MS;
+    }
+    return held->popped_ms > tasks_wall_ms(broker->tasks) - limit_ms;
 }
 
 static void check_in_flight(struct diagnosis *diagnosis, const struct examined_queue *queue)
@@ -176,6 +196,7 @@ static void check_in_flight(struct diagnosis *diagnosis, const struct examined_q
     bool overdue = first.redeliveries || !diagnosis->scope.online || (is_held && is_old);
     diagnosis->order_waits |= overdue && queue->at.pops.ordered;
     if (is_held) pace_check_holders(diagnosis, queue->topic, queue->at.pops.ordered);
+    if (overdue && !first.redeliveries) overdue = !is_making_progress(diagnosis, &first);
     enum cause cause = overdue ? CAUSE_UNACKNOWLEDGED : CAUSE_IN_FLIGHT;
     if (!findings_add(diagnosis, cause, queue->at.in_flight)) return;
     const char *subject = diagnosis->only ? "the queue"

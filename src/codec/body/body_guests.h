@@ -15,7 +15,7 @@ struct guest_row {
     struct slice subscription;          /* the text of a subscription_set; may be empty */
     int32_t held;                       /* messages that the proxy renews for it; 0 unless it has had one for 5 s */
     int64_t held_ms;                    /* how long it has had the oldest */
-    int64_t stalled_ms;                 /* how much of that time has passed since it last finished one */
+    int64_t stalled_ms;                 /* how much of that time has passed since it last finished one. With no `held`: how long a frozen client has been silent, else 0 */
     bool is_idle;                       /* it waits for messages, and holds none */
 };
 

@@ -6,6 +6,8 @@
 
 /* The start of the remark. The code is NO_PERMISSION. */
 #define EXCLUSION_REMARK_PREFIX "[EXCLUDED] "
+/* The start of the remark for a consumer that has lost its queues by not answering. */
+#define SILENCE_REMARK_PREFIX "this consumer was silent, "
 
 static inline bool reply_is_exclusion(const struct frame *reply)
 {

@@ -34,6 +34,7 @@ struct presence {
     int cut_s;
     int excluded_s;
     bool is_cut;    /* A call was cancelled or lost its connection, and none has begun since. */
+    bool is_frozen;
     bool has_moved; /* Another proxy has the client now. */
 };
 

@@ -107,13 +107,13 @@ static bool check_client(struct proxy *proxy, struct client *client, bool may_re
         return true;
     }
     if (!client->held || presence->has_moved || handles_are_spread(proxy, client)) return false;
-    presence->silent_s++;
+    presence->is_frozen = ++presence->silent_s >= FROZEN_S;
     if (presence->is_cut && !client->stream && list_empty(&client->polls)) presence->cut_s++;
     if (presence->cut_s == UNLIST_S) questions_changed(&proxy->questions);
     if (!may_release) return false;
     if (presence->cut_s >= KILLED_S && client->group)
         release_unless_moved(proxy, client);
-    else if (presence->silent_s >= FROZEN_S)
+    else if (presence->is_frozen)
         release_messages(proxy, client, "it has made no call for 35 s");
     else
         return false;

@@ -62,6 +62,11 @@ static bool is_holder(const struct proxy *p, const struct client *c) { return ha
 
 static void report_holdings(struct proxy *p, const struct client *c, struct guest_row *row)
 {
+    if (c->presence.is_frozen) {
+        row->stalled_ms = tasks_mono_ms(p->tasks) - c->seen_ms;
+        p->questions.told_holders = true; /* So the brokers soon hear of its return. */
+        return;
+    }
     row->is_idle = poll_is_client_idle(p, c);
     if (!is_holder(p, c) || handles_are_spread(p, c)) return;
     int64_t since_finish_ms = tasks_mono_ms(p->tasks) - c->finished_ms;

@@ -256,6 +256,10 @@ TEST(exclusion, a_grpc_consumer_gets_empty_receives_and_can_finish_what_it_holds
     /* The broker refuses the first receive, and the proxy holds back the second. */
     for (int i = 0; i < 2; i++)
         EXPECT_EQ(receive(t, "hung").code, V2_CODE_MESSAGE_NOT_FOUND);
+    team_admin(t, "why group G", ADMIN_FINE, "consumer hung is excluded");
+    EXPECT(!strstr(t->output, "was refused"));
+    team_run(t, "doctor");
+    EXPECT(!strstr(t->output, "was refused"));
     team_admin(t, "group include G hung", ADMIN_FINE, "consumer included");
     size_t count = 0;
     for (int i = 0; i < 3 && !count; i++)

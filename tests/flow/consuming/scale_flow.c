@@ -105,6 +105,24 @@ TEST(scale, rates_and_drain_time_cover_all_brokers)
     team_stop(t);
 }
 
+static void produce_24_and_consume_23(struct team *t, int ms)
+{
+    if (ms != 5000) return;
+    send_messages(t, A, 24);
+    commit(t, A, "G", 0, 23);
+}
+
+TEST(scale, messages_that_are_being_worked_on_are_no_growing_backlog)
+{
+    struct team *t = team_start(1, 1, NULL);
+    join(t, 0, 1, JAVA_DEFAULT);
+    send_messages(t, A, 1);
+    commit(t, A, "G", 0, 0);
+    t->meanwhile = produce_24_and_consume_23;
+    team_admin(t, "group scale G", ADMIN_FINE, "T: The consumers keep up. Up to");
+    team_stop(t);
+}
+
 TEST(scale, new_queues_start_at_offset_zero_for_every_group_of_the_topic)
 {
     struct team *t = team_start(3, 1, NULL);

@@ -89,6 +89,10 @@ TEST(silence, a_consumer_that_wakes_up_cannot_use_its_old_offsets)
     EXPECT_EQ(commit(link), RESPONSE_SYSTEM_BUSY);
     wait_for(t, 1, true);
     EXPECT_EQ(commit(link), RESPONSE_SUCCESS);
+    team_admin(t, "why group G", ADMIN_FINE, "");
+    EXPECT(!strstr(t->output, "was refused"));
+    team_run(t, "doctor");
+    EXPECT(!strstr(t->output, "was refused"));
     team_stop(t);
 }
 

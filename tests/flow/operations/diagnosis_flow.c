@@ -1018,6 +1018,33 @@ TEST(diagnosis, a_start_at_old_messages_and_a_seek_are_noted_for_an_hour)
     end(&scene);
 }
 
+TEST(diagnosis, the_reply_to_an_abandoned_long_poll_is_no_repeat)
+{
+    for (int pulls_on = 0; pulls_on < 2; pulls_on++) {
+        struct scene scene;
+        begin(&scene, 1, 1);
+        struct consumer *one = join(&scene, "c1"), *two = join(&scene, "c2");
+        pull_from(one, 0, RESPONSE_SUCCESS);
+        commit(one, 0, 1);
+        struct pull_header poll = {.topic = SLICE("T"),
+                                   .consumer_group = SLICE("G"),
+                                   .queue_offset = 1,
+                                   .max_msg_nums = 32,
+                                   .sys_flag = 2,
+                                   .suspend_timeout_millis = 15000};
+        caller_request(one->caller, REQUEST_PULL_MESSAGE, &pull_kind, &poll, SLICE(""));
+        sim_run_for(scene.flow->sim, 100);
+        flow_send(scene.flow, "T", 0, "UNIQ_KEY=K", "x");
+        sim_run_for(scene.flow->sim, 100);
+        if (pulls_on) pull_from(one, 2, RESPONSE_PULL_NOT_FOUND);
+        pull_from(two, 1, RESPONSE_SUCCESS);
+        commit(two, 0, 2);
+        expect_group(&scene, "");
+        EXPECT_EQ(text_contains(scene.why.sentence, "been repeated"), pulls_on);
+        end(&scene);
+    }
+}
+
 static struct consumer *join_pulling(struct scene *scene, const char *id)
 {
     struct consumer *consumer = &scene->consumers[scene->count++];

@@ -106,6 +106,11 @@ TEST(group_advice, raises_a_quota)
     for (int step = 0; step < 60; step++) {
         kit_pull(t, 0, 0, 0);
         sim_run_for(t->world->sim, 250);
+        if (step == 9) {
+            team_admin(t, "group scale G --seconds 0", ADMIN_FINE, "More consumers do not help");
+            team_expect(t, "quota");
+            EXPECT(!strstr(t->output, "can help"));
+        }
         if (step == 10) kit_follow_advice(t, "quota_reached", "--messages-out", "1000");
     }
     kit_expect_gone(t, "quota_reached");

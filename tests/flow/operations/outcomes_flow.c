@@ -191,6 +191,51 @@ TEST(outcomes, the_grpc_consumer_that_holds_the_lag_is_named_and_the_idle_ones_a
     team_stop(t);
 }
 
+static struct team *start_pushing(int messages)
+{
+    struct team *t = team_start(1, 1, NULL);
+    struct grpc_world *w = t->world;
+    struct v2_subscription_entry entry = {world_name(w, "T")};
+    struct v2_subscription wanted = {.group = world_name(w, "G"), .subscriptions = {&entry, 1}};
+    struct v2_settings settings = {.has_client_type = true,
+                                   .client_type = V2_CLIENT_TYPE_PUSH_CONSUMER,
+                                   .subscription = &wanted,
+                                   .pub_sub_case = V2_SETTINGS_SUBSCRIPTION};
+    EXPECT(world_command(w, world_settings(w, "push", &settings), WORLD_WAIT_MS));
+    EXPECT_EQ(receive_renewed(t, "push").count, 0);
+    kit_send(t, "m", messages);
+    return t;
+}
+
+TEST(outcomes, a_slow_push_consumer_is_not_faulty_until_it_stops_finishing)
+{
+    struct team *t = start_pushing(20);
+    struct world_received held = receive_renewed(t, "push");
+    EXPECT(held.count >= 8);
+    for (int i = 0; i < 7; i++) {
+        world_run_alive(t->world, "push", "G", 6000);
+        EXPECT_EQ(world_ack(t->world, "push", "G", held.messages[i]), V2_CODE_OK);
+        kit_expect_causes(t, "messages_in_flight");
+        EXPECT(!strstr(t->output, "delivered again") && !strstr(t->output, "without acknowl"));
+    }
+    world_run_alive(t->world, "push", "G", 25000);
+    kit_expect_causes(t, "unacknowledged_messages");
+    team_stop(t);
+}
+
+TEST(outcomes, a_frozen_push_consumer_is_silent_until_its_next_call)
+{
+    struct team *t = start_pushing(1);
+    EXPECT_EQ(receive_renewed(t, "push").count, 1);
+    wait_seconds(t, 45);
+    team_admin(t, "group describe G", ADMIN_FINE, " silent");
+    team_admin(t, "why group G", ADMIN_FINE, "consumer push is connected but silent");
+    world_run_alive(t->world, "push", "G", 10000);
+    team_admin(t, "group describe G", ADMIN_FINE, " active");
+    kit_expect_gone(t, "consumer_silent");
+    team_stop(t);
+}
+
 TEST(outcomes, more_consumers_are_not_advised_for_a_lag_that_is_in_flight)
 {
     struct team *t = start_receiving(96);
