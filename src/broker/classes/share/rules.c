@@ -88,6 +88,9 @@ enum turn_decision share_decide_turn(const struct turn_facts *facts)
     /* The claimant repeats what the holder has not committed, so a slow holder gets some time. */
     if (has_priority(facts))
         return facts->is_drained || facts->recalled_ms >= TURN_SILENT_MS ? TURN_TAKE : TURN_RECALL;
+    /* Even work among collectors is worth no pause and no repeat. */
+    if (facts->holder_collects && facts->claimant_is_preferred && facts->is_drained)
+        return TURN_TAKE;
     if (facts->idle_ms < TURN_IDLE_MS) return TURN_WAIT;
     /* The holder has dropped the queue, or its cache is full. A claimant that was assigned the
      * queue proves the first. A collector does not, and waits for the holder's commits to end. */

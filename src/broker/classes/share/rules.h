@@ -67,6 +67,8 @@ enum turn_decision {
 struct turn_facts {
     bool is_retry;
     bool claimant_collects, holder_collects;
+    bool
+        claimant_is_preferred; /* Collectors divide the queues by their ids, and it has this one. */
     bool holder_is_connected;
     bool holder_is_blocked; /* It waits before a message that it does not subscribe to. */
     bool is_drained;        /* The holder has committed all that it has pulled. */

@@ -65,6 +65,12 @@ TEST(share_rules, a_queue_changes_hands_when_its_holder_has_finished_or_left)
     EXPECT_EQ(TURN(.holder_collects = true, .is_drained = true), TURN_TAKE);
     EXPECT_EQ(TURN(.holder_collects = true, .recalled_ms = TURN_SILENT_MS), TURN_TAKE);
     EXPECT_EQ(TURN(.holder_collects = true, .claimant_collects = true), TURN_WAIT);
+    EXPECT_EQ(
+        TURN(.holder_collects = true, .claimant_collects = true, .claimant_is_preferred = true),
+        TURN_WAIT);
+    EXPECT_EQ(TURN(.holder_collects = true, .claimant_collects = true,
+                   .claimant_is_preferred = true, .is_drained = true),
+              TURN_TAKE);
 }
 
 TEST(share_rules, the_retry_queue_goes_to_a_collector_that_can_read_on)

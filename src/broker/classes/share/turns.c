@@ -31,6 +31,25 @@ static bool is_collector(const struct subscription_class *class, uint64_t conn)
     return false;
 }
 
+static bool collects_topic(const struct variant *variant, struct slice topic)
+{
+    return variant->collector_conn && subscription_set_find(variant->set, topic);
+}
+
+/* Returns the connection of the collector whose turn the queue is, or 0. A retry topic has none. */
+static uint64_t find_preferred_collector(const struct subscription_class *class,
+                                         const struct group_queue *queue)
+{
+    size_t count = 0, position = 0;
+    for (size_t i = 0; i < class->variant_count; i++)
+        count += collects_topic(&class->variants[i], queue->topic);
+    for (size_t i = 0; count && i < class->variant_count; i++) {
+        if (!collects_topic(&class->variants[i], queue->topic)) continue;
+        if (position++ == (size_t)queue->queue_id % count) return class->variants[i].collector_conn;
+    }
+    return 0;
+}
+
 bool share_elects_collector(struct broker *b, const struct member *member)
 {
     struct subscription_class *class = class_of_member(b, member);
@@ -120,6 +139,7 @@ static enum turn_decision decide(const struct claim *claim, const struct group_q
         .is_retry = topic_name_is_retry(queue->topic),
         .claimant_collects = is_collector(claim->class, claim->conn),
         .holder_collects = is_collector(claim->class, holder->conn),
+        .claimant_is_preferred = find_preferred_collector(claim->class, queue) == claim->conn,
         .holder_is_connected = holder->client && is_holder_connected(claim),
         .holder_is_blocked = holder->is_blocked,
         .is_drained = !offsets || offsets->committed >= offsets->pulled,
