@@ -211,13 +211,15 @@ static err_t compare(const struct comparison *c, const struct party *other)
     if (!c->quiet) {
         char advice[MEMBERS_ADVICE_MAX];
         b->members.disagreements++;
-        log_warn("subscription.inconsistent group=\"%.*s\" topic=\"%.*s\" client=\"%s\" "
-                 "expression=\"%.*s\" other_client=\"%s\" other_expression=\"%.*s\" type=\"%.*s\" "
-                 "other_type=\"%.*s\" text=\"%s\"",
-                 SLICE_ARG(c->group), SLICE_ARG(topic), c->newcomer.client_id,
-                 SLICE_ARG(ours.expression), other->client_id, SLICE_ARG(theirs.expression),
-                 SLICE_ARG(ours.type), SLICE_ARG(theirs.type),
-                 members_advice(&b->members, c->group, advice));
+        LOG_LIMITED(
+            members_difference_level(&b->members, c->group),
+            "subscription.inconsistent group=\"%.*s\" topic=\"%.*s\" client=\"%s\" "
+            "expression=\"%.*s\" other_client=\"%s\" other_expression=\"%.*s\" type=\"%.*s\" "
+            "other_type=\"%.*s\" text=\"%s\"",
+            SLICE_ARG(c->group), SLICE_ARG(topic), c->newcomer.client_id,
+            SLICE_ARG(ours.expression), other->client_id, SLICE_ARG(theirs.expression),
+            SLICE_ARG(ours.type), SLICE_ARG(theirs.type),
+            members_advice(&b->members, c->group, advice));
     }
     return err_new(c->code,
                    "inconsistent subscriptions in consumer group \"%.*s\": topic \"%.*s\", client "

@@ -56,7 +56,8 @@ static void topic_differs(struct comparison *k, struct slice topic, const struct
     char advice[MEMBERS_ADVICE_MAX];
     if (!is_told(k)) return;
     if (!k->unlogged)
-        log_warn("subscription.inconsistent group=\"%s\" topic=\"%.*s\" client=\"%s\" expression=\"%.*s\" other_client=\"%s\" "
+        LOG_LIMITED(members_difference_level(k->group->table, slice_text(k->group->name)),
+                 "subscription.inconsistent group=\"%s\" topic=\"%.*s\" client=\"%s\" expression=\"%.*s\" other_client=\"%s\" "
                  "other_expression=\"%.*s\" type=\"%.*s\" other_type=\"%.*s\" text=\"%s\"",
                  k->group->name, SLICE_ARG(topic), k->client->id, SLICE_ARG(a), other->id, SLICE_ARG(b), SLICE_ARG(type_of(mine)),
                  SLICE_ARG(type_of(theirs)),
@@ -152,7 +153,8 @@ err_t members_compare(struct member_group *g, const struct client *c, const stru
     compare_kinds(&k);
     compare_topics(&k);
     if (k.found > LINES_MAX)
-        log_warn("subscription.inconsistent group=\"%s\" client=\"%s\" more=%lld", g->name, c->id, (long long)(k.found - LINES_MAX));
+        LOG_LIMITED(members_difference_level(g->table, slice_text(g->name)),
+                    "subscription.inconsistent group=\"%s\" client=\"%s\" more=%lld", g->name, c->id, (long long)(k.found - LINES_MAX));
     *count += k.found;
     return k.first;
 }

@@ -38,6 +38,11 @@ const char *members_advice(const struct members *m, struct slice group,
     return text;
 }
 
+enum log_level members_difference_level(const struct members *m, struct slice group)
+{
+    return mode_of(m, group) == CONSISTENCY_SHARE ? LOG_INFO : LOG_WARN;
+}
+
 /* --- clients --- */
 
 /* Java 4 and Go send no heartbeat when they reconnect, only one every 30 s. So the consumers of a

@@ -9,6 +9,7 @@
 #define SKYLARK_BROKER_MEMBERS_H
 
 #include "codec/body/body_heartbeat.h"
+#include "base/log.h"
 #include "base/map.h"
 #include "broker/members/silence.h"
 #include "filter/filter.h"
@@ -184,6 +185,8 @@ void members_rebalance(struct member_group *g);
 enum { MEMBERS_ADVICE_MAX = 400 };
 const char *members_advice(const struct members *m, struct slice group,
                            char text[static MEMBERS_ADVICE_MAX]);
+/* The level at which they are logged: in mode share they are normal. */
+enum log_level members_difference_level(const struct members *m, struct slice group);
 /* What a member itself asks for, whatever rules for its group; for one who is no member (`one` NULL) what all agree on. NULL: nothing. */
 const struct interest *members_own_interest(struct member_group *g, const struct member *one, struct slice topic);
 /* The first difference among the members as they are now, neither logged nor counted; NULL: they agree. */

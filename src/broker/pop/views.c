@@ -45,7 +45,8 @@ static void tell(struct pop *p, const struct pop_header *h, const struct view *v
     /* A rule is the one consumer of its group: another expression is an update of the rule. */
     if (slice_starts(group, SLICE(BRIDGE_RULE_GROUP_PREFIX))) return;
     p->broker->members.disagreements++;
-    log_warn("pop.disagreement group=\"%.*s\" topic=\"%.*s\" one=%s asks=\"%s\" other=%s "
+    LOG_LIMITED(members_difference_level(&p->broker->members, group),
+             "pop.disagreement group=\"%.*s\" topic=\"%.*s\" one=%s asks=\"%s\" other=%s "
              "asks=\"%.*s\" text=\"%s\"", SLICE_ARG(group), SLICE_ARG(h->topic), v->from,
              v->expression, from, SLICE_ARG(expression),
              members_advice(&p->broker->members, group, advice));
