@@ -633,6 +633,7 @@ static struct v2_message *receive_renewed(struct grpc_world *w)
     struct world_received got = world_receive(w, "c", &q);
     EXPECT_EQ(got.count, 1);
     sim_run_for(w->sim, 9000);
+    world_run_alive(w, "c", "g", 1);
     EXPECT(is_renewing(w));
     return got.messages[0];
 }
