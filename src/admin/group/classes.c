@@ -55,12 +55,16 @@ static void merge_class(struct job *j, const struct reply *r, const struct class
     if (!c) {
         c = ADD(j, g->classes);
         if (!c) return;
-        c->report = (struct class_report){
-            .id = one->id, .filters = one->filters, .empty_ms = one->empty_ms, .expires_in_ms = -1};
+        c->report = (struct class_report){.id = one->id,
+                                          .filters = one->filters,
+                                          .empty_ms = one->empty_ms,
+                                          .expires_in_ms = -1,
+                                          .is_replaced = true};
     }
     struct class_report *all = &c->report;
     merge_clients(j, one, all);
     all->lag += one->lag;
+    all->is_replaced &= one->is_replaced;
     all->lacks_heir |= one->lacks_heir;
     if (!all->heirs.count) all->heirs = one->heirs;
     if (one->variants.count > all->variants.count) all->variants = one->variants;
@@ -238,7 +242,7 @@ static void put_warnings(struct job *j, const struct merged_group *g)
                           SLICE_ARG(g->other_address), SLICE_ARG(g->other_mode), SLICE_ARG(group)));
     for (size_t i = 0; i < g->classes.count; i++) {
         const struct class_report *c = &g->classes.items[i].report;
-        if (has_consumers(c)) continue;
+        if (has_consumers(c) || c->is_replaced) continue;
         struct slice advice = advise(j, g, c), note = note_recent_consumer(j, c);
         row_text(
             t, job_text(j, "warning: class %.*s has no members and a lag of %" PRId64 "%.*s; %.*s",

@@ -224,6 +224,9 @@ bool classes_is_handover(struct slice stored_as);
 /* Returns whether a class of the group, with or without members, subscribes to the topic. */
 bool classes_subscribe_to(const struct broker *b, struct slice group, struct slice topic);
 
+/* Returns whether the group has gRPC consumers, and all are known to lack the topic. */
+bool classes_is_unsubscribed(const struct broker *b, struct slice group, struct slice topic);
+
 /* Returns false for a topic to which the group's online consumers no longer subscribe. */
 bool classes_is_consumed(struct broker *b, struct slice group, struct slice topic);
 

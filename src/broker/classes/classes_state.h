@@ -316,6 +316,9 @@ bool matcher_matches(const struct class_matcher *matcher, struct slice propertie
 bool matchers_match(const struct subscription_set *set, const struct class_matcher *matchers,
                     struct slice topic, struct slice properties);
 
+/* Returns whether the filter `wide` matches every message that the matcher does. */
+bool matcher_is_covered(const struct class_matcher *matcher, const struct class_filter *wide);
+
 /* Returns whether `wide` subscribes to every message that the set subscribes to. */
 bool matchers_are_covered(const struct subscription_set *set, const struct class_matcher *matchers,
                           const struct subscription_set *wide);

@@ -115,6 +115,11 @@ static bool covers_filter(const struct class_filter *wide, const struct subscrip
     return covers;
 }
 
+bool matcher_is_covered(const struct class_matcher *matcher, const struct class_filter *wide)
+{
+    return covers_filter(wide, &matcher->tags);
+}
+
 bool matchers_are_covered(const struct subscription_set *set, const struct class_matcher *matchers,
                           const struct subscription_set *wide)
 {

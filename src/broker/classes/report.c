@@ -144,6 +144,20 @@ static bool has_lag_in(const struct broker *b, struct slice name, struct slice t
            classes_adds_to_lag(b, classes_slowest(b, name, topic, -1));
 }
 
+bool classes_is_unsubscribed(const struct broker *b, struct slice name, struct slice topic)
+{
+    const struct map *subscribers = subscribers_of(feature_classes(b), name);
+    struct slice origin = pop_origin_topic(topic, name);
+    const struct map_entry *entry;
+    if (!origin.n) origin = topic;
+    if (!subscribers || !subscribers->count || topic_name_is_retry(origin)) return false;
+    for (size_t at = 0; (entry = map_next(subscribers, &at));) {
+        const struct subscriber *subscriber = entry->value;
+        if (subscriber->partial || subscription_set_find(subscriber->set, origin)) return false;
+    }
+    return true;
+}
+
 bool classes_is_consumed(struct broker *b, struct slice name, struct slice topic)
 {
     struct member_group *members = members_consumers(&b->members, name);
@@ -314,6 +328,7 @@ static void report_life(const struct subscription_class *class, struct arena *ar
         const struct subscription_class *next = class_by_token(class->group, class->successors[i]);
         add_text(arena, (void **)&out->successors.items, &out->successors.count,
                  subscription_id_format(next->set->id, id));
+        out->is_replaced |= !next->gone && class_covers(next->set, class);
     }
 }
 

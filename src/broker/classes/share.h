@@ -67,6 +67,12 @@ bool share_only_waits(struct broker *b, struct slice group, uint64_t conn_id,
 
 /* --- the group --- */
 
+/* Returns how long a subscription that overlaps with another counts without a consumer. */
+int64_t share_absence_ms(const struct broker *b);
+
+/* Returns whether the message is a copy that was made for another consumer of its group. */
+bool share_is_copy(struct slice properties);
+
 /* Returns false if the class has variants whose consumers cannot take over messages. */
 bool share_serves_all(const struct broker *b, struct slice stored_as);
 

@@ -198,7 +198,7 @@ static const char *commit_without_class(struct broker *b, const struct call *cal
     }
     if (is_tool) return remark;
     remark = "the offset is ignored until a heartbeat on this connection names a subscription "
-             "class; a client of a group with several classes must not use the VIP channel";
+             "class; that is normal at a consumer's start or end. A client of a group with several classes must not use the VIP channel";
     log_often("offset.ignored client=%s group=\"%.*s\" topic=\"%.*s\" text=\"%s\"",
               addr_format(rpc_conn_remote(call->conn), client), SLICE_ARG(h->consumer_group),
               SLICE_ARG(h->topic), remark);

@@ -62,6 +62,13 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
                               .remedy = "If no deployment has replaced that subscription, start "
                                         "its consumer",
                               .notice = true},
+    [CAUSE_SUBSCRIPTION_ENDED] =
+        {.name = "subscription_ended",
+         .remedy_name = "reset_offset",
+         .remedy = "If no deployment has removed it, start its consumer, and go back to a time "
+                   "before its first missing message with 'skylark admin group reset-offset "
+                   "{group} {topic} --to TIME'. That also repeats the other messages since then",
+         .notice = true},
     [CAUSE_TOPIC_MISSING] =
         {.name = "topic_missing",
          .remedy_name = "correct_or_create_topic",
@@ -191,7 +198,7 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
     [CAUSE_CONSUMER_SILENT] = {.name = "consumer_silent",
                                .remedy_name = "check_consumer",
                                .remedy = "Check whether its process is frozen or cut off. It gets "
-                                         "its share back 10 s after it answers again"},
+                                         "its share back when it answers again"},
     [CAUSE_ALL_CONSUMERS_EXCLUDED] = {.name = WHY_ALL_CONSUMERS_EXCLUDED,
                                       .remedy_name = "start_or_include_consumer",
                                       .remedy =

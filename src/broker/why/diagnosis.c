@@ -161,6 +161,9 @@ static void check_known_topics(struct diagnosis *diagnosis)
     for (size_t i = 0; i < diagnosis->known_topic_count; i++) {
         struct slice topic = diagnosis->known_topics[i];
         if (progress_is_registered(diagnosis->broker, diagnosis->group, topic)) continue;
+        if (classes_is_unsubscribed(diagnosis->broker, diagnosis->group, topic) &&
+            !has_http_consumer(diagnosis, diagnosis->group, topic))
+            continue;
         check_topic(diagnosis, topic, false);
     }
 }
@@ -235,7 +238,7 @@ static bool is_class_wanted(const struct diagnosis *diagnosis, const struct clas
 
 static void check_class(struct diagnosis *diagnosis, const struct class_report *class)
 {
-    if (!is_class_wanted(diagnosis, class)) return;
+    if (!is_class_wanted(diagnosis, class) || class->is_replaced) return;
     diagnosis->scope = (struct scope){
         .class = class,
         .stored_as = class->stored_as,

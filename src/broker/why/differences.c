@@ -23,6 +23,18 @@ static const char *name_variant(struct diagnosis *diagnosis, const struct class_
                          more, (long long)variant->consumers);
 }
 
+static const char *describe_absence(struct diagnosis *diagnosis, const struct class_report *class)
+{
+    for (size_t i = 0; i < class->variants.count; i++) {
+        if (class->variants.items[i].consumers) continue;
+        return answer_format(diagnosis->answer,
+                             ". A subscription ends after %lld s without a consumer, and the "
+                             "messages that wait for it are then skipped",
+                             (long long)(share_absence_ms(diagnosis->broker) / 1000));
+    }
+    return "";
+}
+
 void differences_check_variants(struct diagnosis *diagnosis, const struct class_report *class)
 {
     size_t count = class->variants.count;
@@ -32,12 +44,13 @@ void differences_check_variants(struct diagnosis *diagnosis, const struct class_
     bool serves_all = share_serves_all(diagnosis->broker, class->stored_as);
     enum cause cause = serves_all ? CAUSE_SUBSCRIPTIONS_SHARED : CAUSE_SUBSCRIPTIONS_UNSERVED;
     if (!findings_add(diagnosis, cause, (int64_t)count)) return;
-    findings_describe(diagnosis, "group %.*s has %zu subscriptions, %s %s and %s. %s",
+    findings_describe(diagnosis, "group %.*s has %zu subscriptions, %s %s and %s. %s%s",
                       SLICE_ARG(diagnosis->group), count, count > 2 ? "among them" : "namely",
                       older, newer,
                       serves_all ? "Each message goes to one consumer that subscribes to it"
                                  : "Orderly, pull and lite pull consumers keep their queues, so "
-                                   "the messages there that only others want are skipped or wait");
+                                   "the messages there that only others want are skipped or wait",
+                      describe_absence(diagnosis, class));
 }
 
 void differences_report_replaced(struct diagnosis *diagnosis, const struct class_report *class)
@@ -51,8 +64,24 @@ void differences_report_replaced(struct diagnosis *diagnosis, const struct class
                       (long long)(class->expires_in_ms / 60000));
 }
 
+static void check_ended(struct diagnosis *diagnosis)
+{
+    const struct ended_subscription *ended = skips_find_end(diagnosis->broker, diagnosis->group);
+    char left[TIME_TEXT_MAX];
+    if (!ended || diagnosis->only) return;
+    if (tasks_wall_ms(diagnosis->broker->tasks) - ended->ended_ms > LOSS_SHOWN_MS) return;
+    findings_set_topic(diagnosis, arena_copy(&diagnosis->answer->arena, slice_text(ended->topic)));
+    if (!findings_add(diagnosis, CAUSE_SUBSCRIPTION_ENDED, 1)) return;
+    findings_describe(diagnosis,
+                      "the subscription \"%.*s\" of topic %s lost its last consumer at %s, and has "
+                      "ended. Without it, the group skips the messages that only it matches",
+                      SLICE_ARG(answer_excerpt(slice_text(ended->expression))), ended->topic,
+                      time_text(ended->left_ms, left));
+}
+
 void differences_check_losses(struct diagnosis *diagnosis)
 {
+    check_ended(diagnosis);
     const struct skip_total *total = skips_total(diagnosis->broker, diagnosis->group);
     char first[TIME_TEXT_MAX], last[TIME_TEXT_MAX];
     if (!total || diagnosis->only) return;

@@ -5,6 +5,7 @@
 #include "broker/breaks/breaks.h"
 #include "broker/breaks/broadcasters.h"
 #include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/classes/skips.h"
 #include "broker/delay/timed_move.h"
 #include "broker/feature.h"
@@ -311,6 +312,18 @@ static void tell_skipped(struct quest *q, const struct group_queue *queue, const
                    position_text(q, m), SLICE_ARG(q->group));
 }
 
+/* A copy from the time in which a subscription had no consumer was made for that one. */
+static void tell_ended_subscription(struct quest *q, const struct message *m)
+{
+    const struct ended_subscription *ended = skips_find_end(q->broker, q->group);
+    if (!ended || !slice_eq(q->topic, slice_text(ended->topic))) return;
+    if (m->store_ms < ended->left_ms || m->store_ms > ended->ended_ms) return;
+    answer_say(&q->answer, "group %.*s has probably skipped the message %s: it was passed on while the "
+               "subscription \"%.*s\" had no consumer, and that subscription has ended. See 'skylark "
+               "admin why group %.*s'", SLICE_ARG(q->group), position_text(q, m),
+               SLICE_ARG(answer_excerpt(slice_text(ended->expression))), SLICE_ARG(q->group));
+}
+
 static bool has_broadcast(struct quest *q)
 {
     struct slice key, prefix = slice_text(answer_format(&q->answer, "%.*s@%.*s@", SLICE_ARG(q->topic),
@@ -370,7 +383,9 @@ static void tell_progress(struct quest *q, const struct message *m)
     answer_fact(&q->answer, "committedOffset", "%lld", (long long)committed);
     tell_popped(q, &queue, m);
     if (committed > m->queue_offset) tell_skipped(q, &queue, m);
-    if (verdict_open(b, q->group, class, topic, &filter)) {
+    bool is_passed_on = q->where != IN_ITS_TOPIC && share_is_copy(m->properties);
+    if (is_passed_on && committed > m->queue_offset) tell_ended_subscription(q, m);
+    if (verdict_open(b, q->group, class, is_passed_on ? q->topic : topic, &filter)) {
         verdict_tell(&filter, m, &q->answer);
         verdict_close(&filter);
     }

@@ -134,7 +134,8 @@ static bool suits_other_class(const struct diagnosis *diagnosis, struct slice to
     for (size_t i = 0; !suits && i < diagnosis->class_count; i++) {
         const struct class_report *class = &diagnosis->classes[i];
         struct verdict_filter filter;
-        if (class == diagnosis->scope.class || (class->gone && !class->heirs.count)) continue;
+        bool is_served = !class->gone || class->heirs.count || class->variants.count;
+        if (class == diagnosis->scope.class || !is_served) continue;
         if (!verdict_open(diagnosis->broker, diagnosis->group, class, topic, &filter)) continue;
         suits = verdict_matches(&filter, message);
         verdict_close(&filter);

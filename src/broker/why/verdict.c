@@ -156,7 +156,8 @@ void verdict_tell(const struct verdict_filter *x, const struct message *m, struc
     const struct subscription *s = &x->subscription;
     enum filter_verdict v = verdict_of(x, m);
     answer_fact(a, "subscription", "%.*s", SLICE_ARG(s->expression));
-    answer_fact(a, "verdict", "%s", verdict_text(v));
+    bool is_invalid = v == FILTER_FAILED && !x->sql;
+    answer_fact(a, "verdict", "%s", is_invalid ? "does not match: the filter is invalid" : verdict_text(v));
     const char *mistake = verdict_describe_mistake(x, a);
     if (mistake) answer_fact(a, "filterMistake", "%s", mistake);
     if (mistake && x->sql && v != FILTER_TRUE)

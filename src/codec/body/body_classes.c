@@ -39,6 +39,7 @@ static const struct bean_field report_rows[] = {
     ROW(class_report, lacks_heir, "lacksHeir", bool, NULL),
     ROW(class_report, lag, "lag", i64, NULL),
     ROW(class_report, queues, "queues", list, &queue_bean),
+    ROW(class_report, is_replaced, "replaced", bool, NULL),
     ROW(class_report, stored_as, "storedAs", text, NULL),
     ROW(class_report, filters, "subscriptions", list, &class_filter_bean),
     ROW(class_report, successors, "successors", texts, NULL),

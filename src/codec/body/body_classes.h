@@ -49,6 +49,7 @@ struct class_report {
     int64_t lag;
     int64_t age_ms;        /* since its creation on this broker; 0 from version 0.2.0 */
     bool gone;             /* it has had no consumer for subscriptionClassGraceMillis */
+    bool is_replaced;      /* it is gone, and running successors get all its messages */
     int64_t empty_ms;      /* how long it has had no consumer; 0 while it has one */
     int64_t expires_in_ms; /* until it is dropped; -1 if it has a consumer or is the only class */
 };

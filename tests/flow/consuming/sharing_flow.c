@@ -212,9 +212,11 @@ TEST(sharing, disjoint_subscriptions_are_classes_and_a_gone_one_keeps_its_messag
     EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
     EXPECT_EQ(count_stored_retries(&s), 0);
     why_expect_text(finding_of(s.f, "class_replaced"), "no consumer has subscribed to \"x\"");
+    send_all(&s, "A", "x x x x");
+    EXPECT_TEXT(finding_of(s.f, "filter_matches_nothing"), "");
     join(&s, 0, "A:x");
     run(&s, SETTLE_MS);
-    EXPECT_GOT(&s, FIRST, "x0 x1");
+    EXPECT_GOT(&s, FIRST, "x0 x0 x0 x0 x0 x1 x1 x1 x1 x1");
     stop(&s);
 }
 
@@ -351,6 +353,48 @@ TEST(sharing, messages_for_a_lite_pull_consumer_are_counted_and_not_copied)
     stop(&s);
 }
 
+TEST(sharing, the_end_of_a_subscription_is_announced_and_named_unless_another_covers_it)
+{
+    static const char *const stays[] = {"A:x||w", "A:x B:*", "A:x||y||w"};
+    for (size_t i = 0; i < sizeof stays / sizeof *stays; i++) {
+        struct fleet s = start_with(stays[i], i == 1 ? "A:x" : "A:y||w");
+        EXPECT(!strstr((const char *)finding_of(s.f, "subscriptions_differ").p, "ends after"));
+        consumer_leave(&s.each[i == 1 ? 0 : 1]);
+        run(&s, SETTLE_MS);
+        why_expect_text(finding_of(s.f, "subscriptions_differ"), "ends after 60 s");
+        run(&s, ABSENCE_MS);
+        if (i == 0)
+            why_expect_text(finding_of(s.f, "subscription_ended"), "of topic A lost its last");
+        else
+            EXPECT_TEXT(finding_of(s.f, "subscription_ended"), "");
+        stop(&s);
+    }
+}
+
+TEST(sharing, why_message_names_the_ended_subscription_that_a_copy_was_for)
+{
+    struct fleet s = start_with("A:x||w", "A:y||w");
+    consumer_leave(&s.each[1]);
+    run(&s, SETTLE_MS);
+    flow_send(s.f, "A", 0, "TAGS=y;UNIQ_KEY=K", "y0");
+    run(&s, ABSENCE_MS);
+    struct why_message_header header = {
+        .topic = SLICE("A"), .unique_key = SLICE("K"), .consumer_group = SLICE("G")};
+    why_ask(s.f->caller, &s.f->arena, REQUEST_WHY_MESSAGE, &why_message_kind, &header,
+            "that subscription has ended");
+    stop(&s);
+}
+
+TEST(sharing, two_collectors_divide_the_messages_that_both_subscribe_to)
+{
+    struct fleet s = start_with("A:x||w", "A:y||w");
+    send_all(&s, "A", "w");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "w0");
+    EXPECT_GOT(&s, SECOND, "w1");
+    stop(&s);
+}
+
 TEST(sharing, a_stated_mode_takes_over_and_gives_way)
 {
     struct fleet s = start_with("A:x", "A:x||y");
@@ -482,6 +526,7 @@ TEST(following, a_gone_class_has_no_lag_for_what_its_successor_has_consumed)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct fleet s = replace_in_isolate(cases[i][0], cases[i][1]);
         EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+        EXPECT_EQ(finding_of(s.f, "class_without_members").n > 0, i >= 2);
         consumer_leave(&s.each[1]);
         join(&s, 0, cases[i][0]);
         run(&s, SETTLE_MS);

@@ -58,3 +58,21 @@ TEST(outcome_limits, a_skip_beyond_the_record_is_possible_and_not_denied)
     sim_call(t->world->brokers[0].loop, fill_marks, t->world->brokers[0].broker);
     team_stop(t);
 }
+
+TEST(outcome_limits, a_topic_that_grpc_consumers_no_longer_subscribe_to_is_left_out)
+{
+    struct team *t = team_start(1, 1, NULL);
+    world_topic(t->world, "U", 1, "");
+    kit_subscribe(t, "new");
+    kit_send(t, "new", 3);
+    struct world_received got = kit_receive(t, "new", 1);
+    EXPECT_EQ(world_ack(t->world, "new", "G", got.messages[0]), V2_CODE_OK);
+    world_consumer(t->world, "new", "G", "U");
+    struct v2_receive_message_request request = world_receive_request(t->world, "G", "U");
+    for (int i = 0; i < 10; i++) {
+        world_run_alive(t->world, "new", "G", 10000);
+        EXPECT_EQ(world_receive(t->world, "new", &request).count, 0);
+    }
+    team_admin(t, "why group G", ADMIN_FINE, "no lag");
+    team_stop(t);
+}

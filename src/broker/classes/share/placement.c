@@ -11,9 +11,9 @@
 #include <stdlib.h>
 
 /* A consumer that is away for less than this may only be reconnecting or restarting. */
-static int64_t absence_ms(const struct subscription_class *class)
+int64_t share_absence_ms(const struct broker *b)
 {
-    return class_broker(class)->cfg->broker.class_grace_ms + CLASS_RECONNECT_MS;
+    return b->cfg->broker.class_grace_ms + CLASS_RECONNECT_MS;
 }
 
 static int64_t unused_ms(const struct subscription_class *class)
@@ -23,7 +23,7 @@ static int64_t unused_ms(const struct subscription_class *class)
 
 static bool is_recent(const struct subscription_class *class)
 {
-    return unused_ms(class) < absence_ms(class);
+    return unused_ms(class) < share_absence_ms(class_broker(class));
 }
 
 bool share_is_active(const struct broker *b, struct slice name)
@@ -230,7 +230,7 @@ static void tend_variants(struct subscription_class *class)
     keep_variants(class, now_ms);
     variants_recount(class);
     note_locks(class);
-    if (!variants_expire(class, now_ms - absence_ms(class))) return;
+    if (!variants_expire(class, now_ms - share_absence_ms(class_broker(class)))) return;
     update_set(class, NULL);
     class_file_mark(class->group);
     if (class->variant_count > 1) return;

@@ -42,6 +42,11 @@ static struct slice origin_of(const struct share_read *read, struct slice proper
                                    group_of(read));
 }
 
+bool share_is_copy(struct slice properties)
+{
+    return properties_get(properties, COPIES_PROPERTY).n > 0;
+}
+
 static int count_copies(const struct share_read *read, struct slice properties)
 {
     struct slice text = read->is_retry ? properties_get(properties, COPIES_PROPERTY) : SLICE("");

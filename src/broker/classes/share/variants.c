@@ -2,6 +2,7 @@
 #include "broker/classes/share/share_state.h"
 
 #include "base/memory_budget.h"
+#include "broker/classes/skips.h"
 #include "broker/feature.h"
 
 #include <stdlib.h>
@@ -51,6 +52,33 @@ static void free_variant(struct variant *variant)
     memory_table_free(variant->set);
 }
 
+/* Returns whether the first `kept` variants pass over messages of this filter. A topic that none of
+ * them reads keeps its offsets. */
+static bool is_skipped(const struct subscription_class *class, size_t kept, struct slice topic,
+                       const struct class_matcher *matcher)
+{
+    bool is_read = false;
+    for (size_t i = 0; i < kept; i++) {
+        const struct class_filter *filter = subscription_set_find(class->variants[i].set, topic);
+        if (filter && matcher_is_covered(matcher, filter)) return false;
+        is_read |= filter != NULL;
+    }
+    return is_read;
+}
+
+static void report_end(const struct subscription_class *class, size_t kept,
+                       const struct variant *variant)
+{
+    struct broker *b = class_broker(class);
+    for (size_t i = 0; i < variant->set->count; i++) {
+        const struct class_filter *filter = &variant->set->filters[i];
+        if (!is_skipped(class, kept, filter->topic, &variant->matchers[i])) continue;
+        int64_t left_ms = tasks_wall_ms(b->tasks) - (now_ms(class) - variant->seen_ms);
+        skips_note_end(b, slice_text(class->group->name), filter, left_ms);
+        return;
+    }
+}
+
 bool variants_expire(struct subscription_class *class, int64_t before_ms)
 {
     int64_t latest_ms = INT64_MIN;
@@ -59,13 +87,15 @@ bool variants_expire(struct subscription_class *class, int64_t before_ms)
         if (class->variants[i].seen_ms > latest_ms) latest_ms = class->variants[i].seen_ms;
     }
     for (size_t i = 0; i < count; i++) {
-        struct variant *variant = &class->variants[i];
-        bool is_last = !kept && variant->seen_ms == latest_ms && latest_ms < before_ms;
-        if (variant->seen_ms >= before_ms || is_last) {
-            class->variants[kept++] = *variant;
-        } else {
-            free_variant(variant);
-        }
+        struct variant variant = class->variants[i];
+        bool is_last = !kept && variant.seen_ms == latest_ms && latest_ms < before_ms;
+        if (variant.seen_ms < before_ms && !is_last) continue;
+        class->variants[i] = class->variants[kept];
+        class->variants[kept++] = variant;
+    }
+    for (size_t i = kept; i < count; i++) {
+        report_end(class, kept, &class->variants[i]);
+        free_variant(&class->variants[i]);
     }
     class->variant_count = kept;
     return kept < count;
