@@ -73,6 +73,6 @@ TEST(outcome_limits, a_topic_that_grpc_consumers_no_longer_subscribe_to_is_left_
         world_run_alive(t->world, "new", "G", 10000);
         EXPECT_EQ(world_receive(t->world, "new", &request).count, 0);
     }
-    team_admin(t, "why group G", ADMIN_FINE, "no lag");
+    team_admin(t, "why group G", ADMIN_FINE, "has nothing to consume");
     team_stop(t);
 }
