@@ -53,7 +53,7 @@ void classes_members_changed(struct broker *b, struct slice group);
 void classes_guests_changed(struct broker *b, const struct rpc_conn *conn);
 
 /* Returns, as an error, how the subscriptions of the group's consumers differ. Returns NULL if they
- * are equal, or if the group serves each its own. It is neither logged nor counted. */
+ * are equal, or if the group has mode isolate. It is neither logged nor counted. */
 err_t classes_disagreement(struct broker *b, struct slice group) MUST_CHECK;
 
 /* Returns whether all classes of the group are on disk, or the attempt to write them has failed.

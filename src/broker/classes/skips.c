@@ -3,7 +3,7 @@
 #include "base/memory_budget.h"
 #include "base/log.h"
 #include "base/utf8.h"
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/feature.h"
 #include "broker/stats/group_outcomes.h"
 #include "codec/bytes/java_hash.h"
@@ -118,6 +118,7 @@ static bool disagrees_now(struct broker *b, struct slice group)
 {
     const struct member_group *members = members_consumers(&b->members, group);
     if (members && members->model == MODEL_BROADCASTING) return false;
+    if (share_is_active(b, classes_group_name(b, group))) return false;
     err_t difference = classes_disagreement(b, group);
     bool disagrees = difference != NULL;
     err_drop(difference, "why group shows it");

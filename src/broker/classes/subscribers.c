@@ -284,7 +284,7 @@ err_t subscribers_check_member(struct classes *table, const struct member *membe
 
 err_t classes_disagreement(struct broker *b, struct slice group)
 {
-    if (classes_mode(b, group) == CONSISTENCY_ISOLATE) return NULL;
+    if (classes_mode(b, group) == CONSISTENCY_ISOLATE && !share_is_active(b, group)) return NULL;
     struct member_group *members = members_consumers(&b->members, group);
     err_t difference = members ? members_disagreement(members) : NULL;
     if (difference) return difference;
