@@ -51,11 +51,12 @@ bool exclusions_have(const struct group_config *group, struct slice client_id)
     return false;
 }
 
-void exclusion_put_command(struct buf *out, const char *verb, struct slice group,
+void exclusion_put_command(struct buf *out, bool includes, struct slice group,
                            struct slice client_id)
 {
     bool looks_like_option = slice_starts(group, SLICE("-")) || slice_starts(client_id, SLICE("-"));
-    buf_printf(out, "skylark admin group %s %s", verb, looks_like_option ? "-- " : "");
+    buf_put_text(out, includes ? "skylark admin group include " : "skylark admin group exclude ");
+    if (looks_like_option) buf_put_text(out, "-- ");
     shell_word_put(out, group);
     buf_put_u8(out, ' ');
     shell_word_put(out, client_id);

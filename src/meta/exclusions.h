@@ -36,8 +36,8 @@ void exclusion_put_key(struct buf *out, struct slice client_id);
 bool exclusions_next(const struct group_config *group, size_t *at, struct exclusion *out);
 bool exclusions_have(const struct group_config *group, struct slice client_id);
 
-/* Appends "skylark admin group VERB GROUP CLIENT", quoted for a shell. */
-void exclusion_put_command(struct buf *out, const char *verb, struct slice group,
+/* Appends the command that excludes the client or lets it back, quoted for a shell. */
+void exclusion_put_command(struct buf *out, bool includes, struct slice group,
                            struct slice client_id);
 
 #endif

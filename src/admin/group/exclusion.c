@@ -25,10 +25,10 @@ static bool is_forced(const struct job *job)
     return param_has(job->params, "force");
 }
 
-static struct slice format_command(struct job *job, const char *verb, struct slice client_id)
+static struct slice format_include(struct job *job, struct slice client_id)
 {
     struct buf text = BUF_EMPTY;
-    exclusion_put_command(&text, verb, group_name(job), client_id);
+    exclusion_put_command(&text, true, group_name(job), client_id);
     struct slice command = job_copy(job, buf_slice(&text));
     buf_done(&text);
     return command;
@@ -42,8 +42,7 @@ static void report_change(struct job *job)
     struct replies all = job->replies;
     topic_report_changes(job, x->excludes ? "consumer excluded" : "consumer included");
     if (x->warning.n) outcome_text(&job->outcome, SLICE("warning"), x->warning);
-    if (x->excludes)
-        outcome_text(&job->outcome, SLICE("undo"), format_command(job, "include", x->client_id));
+    if (x->excludes) outcome_text(&job->outcome, SLICE("undo"), format_include(job, x->client_id));
     job_end_with(job, &all);
 }
 

@@ -164,11 +164,11 @@ static const char *choose_remedy(const struct diagnosis *diagnosis, const struct
 }
 
 static struct slice format_command(const struct diagnosis *diagnosis, const struct finding *finding,
-                                   const char *verb)
+                                   bool includes)
 {
     struct buf text = BUF_EMPTY;
     if (finding->consumer.n)
-        exclusion_put_command(&text, verb, diagnosis->group, finding->consumer);
+        exclusion_put_command(&text, includes, diagnosis->group, finding->consumer);
     const char *command = answer_format(diagnosis->answer, "%.*s", SLICE_ARG(buf_slice(&text)));
     buf_done(&text);
     return slice_text(command);
@@ -180,8 +180,8 @@ static const char *format_remedy(const struct diagnosis *diagnosis, const struct
         {SLICE("{group}"), diagnosis->group},
         {SLICE("{topic}"), finding->topic},
         {SLICE("{class}"), finding->class_id},
-        {SLICE("{exclude}"), format_command(diagnosis, finding, "exclude")},
-        {SLICE("{include}"), format_command(diagnosis, finding, "include")},
+        {SLICE("{exclude}"), format_command(diagnosis, finding, false)},
+        {SLICE("{include}"), format_command(diagnosis, finding, true)},
     };
     const size_t count = sizeof values / sizeof *values;
     struct buf text = BUF_EMPTY;
