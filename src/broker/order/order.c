@@ -222,6 +222,13 @@ bool order_is_done(const struct order_queue *q, int64_t offset)
     return m && m->acked;
 }
 
+bool order_has_passed(const struct order_queue *q, int64_t offset)
+{
+    if (!q || !q->by_groups) return false;
+    size_t at = find_place(q, offset);
+    return at < q->count && q->messages[at].from <= offset && offset < q->messages[at].offset;
+}
+
 /* Whatever is out of the group is out in order: the others of it wait. */
 enum order_turn order_turn_of(const struct order_queue *q, int64_t offset, uint64_t group, struct slice attempt_id, int64_t now_ms)
 {

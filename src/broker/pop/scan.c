@@ -449,6 +449,8 @@ static bool look_at(struct group_scan *s, struct slice record)
     struct poll *poll = s->poll;
     int64_t offset = record_queue_offset(record.p), from = s->from;
     uint64_t group = message_group(record);
+    /* A wider filter would otherwise deliver it after later messages of its group, and repeat those. */
+    if (order_has_passed(s->order, offset)) return true;
     s->from = offset + 1;
     /* An acknowledged message comes again after an older one of its group (invariant O11). */
     if (order_is_done(s->order, offset) && !is_taken(s, group)) return true;

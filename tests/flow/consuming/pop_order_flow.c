@@ -359,6 +359,28 @@ TEST(pop_groups, a_group_that_is_busy_does_not_block_the_others)
     flow_stop(f);
 }
 
+TEST(pop_groups, a_wider_filter_does_not_bring_back_what_was_passed_over)
+{
+    struct flow *f = start(NULL);
+    flow_send(f, "T", 0, "__SHARDINGKEY=a;TAGS=x", "a0");
+    flow_send(f, "T", 0, "__SHARDINGKEY=b;TAGS=y", "b0");
+    flow_send(f, "T", 0, "__SHARDINGKEY=b;TAGS=x", "b1");
+    struct pop_header h = by_groups(f, "1");
+    h.exp_type = SLICE("TAG");
+    h.exp = SLICE("x");
+    struct popped p = pop_with(f, &h);
+    EXPECT_EQ(p.count, 2);
+    EXPECT_EQ(pop_ack(f, "G", &p.messages[1]), RESPONSE_SUCCESS);
+    flow_send(f, "T", 0, "__SHARDINGKEY=b;TAGS=y", "b2");
+    struct popped wider = pop_groups(f, "2", 32);
+    EXPECT_EQ(wider.count, 1);
+    EXPECT_TEXT(wider.messages[0].m.body, "b2");
+    EXPECT_EQ(pop_ack(f, "G", &wider.messages[0]), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_ack(f, "G", &p.messages[0]), RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_offset(f, "G", "T", 0), 4);
+    flow_stop(f);
+}
+
 TEST(pop_groups, a_group_restarts_at_its_first_unacknowledged_message)
 {
     struct flow *f = start(NULL);
