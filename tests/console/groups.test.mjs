@@ -125,6 +125,7 @@ test("excludes_a_member_and_lets_it_back", async (t) => {
 test("warns_of_different_subscriptions_and_explains_them_once", async (t) => {
   const cluster = await t.cluster();
   await cluster.createTopic("Mixed");
+  await cluster.admin("group", "create", "mixed", "--consistency", "warn");
   await cluster.remoting.join("mixed", "Mixed", "mixed-1", { tags: "paid" });
   await cluster.remoting.join("mixed", "Mixed", "mixed-2", { tags: "created" });
   const tab = await t.tab(cluster);
@@ -134,6 +135,17 @@ test("warns_of_different_subscriptions_and_explains_them_once", async (t) => {
   await tab.sees("skylark admin why group mixed");
   const answer = await tab.page.getByRole("dialog").innerText();
   assert.equal(answer.match(/have inconsistent subscriptions/g).length, 1);
+});
+
+test("shows_different_subscriptions_without_a_warning_by_default", async (t) => {
+  const cluster = await t.cluster();
+  await cluster.createTopic("Shared");
+  await cluster.remoting.join("shared", "Shared", "shared-1", { tags: "paid" });
+  await cluster.remoting.join("shared", "Shared", "shared-2", { tags: "created" });
+  const tab = await t.tab(cluster);
+  await tab.goto("/groups/shared");
+  await tab.sees("Subscription classes");
+  assert.equal(await tab.page.getByText("so messages are skipped").count(), 0);
 });
 
 test("marks_the_differences_of_classes_and_drops_an_empty_one", async (t) => {

@@ -378,7 +378,7 @@ const struct command group_status_commands[] = {
     {.name = "subscription check", .params = check_params, .start = consumer_status,
      .summary = "Check a group for inconsistent subscriptions; exit status 1 if found.",
      .help = "Ask each consumer of a group for its subscriptions, and list those that\n"
-             "differ. A group with inconsistent subscriptions loses messages. The exit\n"
+             "differ. In the mode warn, such a group loses messages. The exit\n"
              "status is 1 if any differ. The brokers compare those of gRPC consumers.\n\n"
              "Example:\n"
              "  skylark admin subscription check billing\n",

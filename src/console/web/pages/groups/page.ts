@@ -114,7 +114,8 @@ export function groupPage(page: Page): void {
       return [
         group.consumeEnable === "false" && notice("warning", t.paused, h("p", null, t.pausedHint)),
         group.messageModel === "BROADCASTING" && notice("info", t.broadcastHint),
-        group.subscriptionDifference &&
+        !group.classes?.classes.length &&
+          group.subscriptionDifference &&
           notice("warning", t.inconsistent, h("p", null, printable(group.subscriptionDifference))),
         Boolean(group.members?.length) && (findings ??= findingsView(page, name)),
         headline(group),
