@@ -155,7 +155,7 @@ static err_t check_brokers(struct job *job)
     for (size_t i = 0; i < job->replies.list.count; i++) {
         const struct reply *reply = job->replies.list.items[i];
         if (!is_too_old(job, reply)) continue;
-        return err_new(ERR_REFUSED,
+        return err_new(ERR_NOT_SUPPORTED,
                        "nothing was changed: broker %.*s cannot exclude consumers; that needs a "
                        "Skylark release after 0.4.0 on all masters",
                        SLICE_ARG(reply->broker.address));

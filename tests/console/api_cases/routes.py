@@ -163,9 +163,13 @@ def summarize(cluster):
     state = cluster.state()
     topics = json.loads(state["topics"])["topicConfigTable"]
     groups = json.loads(state["groups"])["subscriptionGroupTable"]
+    if group := groups.get("fresh"):
+        for key in group["attributes"]:
+            if key.startswith("excluded."):
+                group["attributes"][key] = "the time of the command"
     return {
         "topic": topics.get("Fresh"),
-        "group": groups.get("fresh"),
+        "group": group,
         "offsets": sorted(state["offsets"]),
         "users": state["users"],
         "permissions": state["permissions"],
@@ -201,12 +205,16 @@ def shown_commands_change_the_same(binary, directory):
 
 def status_on_java(target, usual):
     """The broker has its default of no store for users, and finds no waiting message by msgId."""
-    if "{delayed}" in target or "{half}" in target:
+    if "{delayed}" in target or "{half}" in target or "/exclusions?" in target:
         return 404
     lacking = r"/(users|permissions|audit|timers/|transactions|groups/\w+/classes"
     lacking += r"|why/(?!group|queue)|mirrors|rules|webhooks|mqtt)"
     is_lacking = re.match(lacking, target)
-    return 501 if is_lacking or re.search(r"/(dismiss|history|resize|drain)\b", target) else usual
+    return (
+        501
+        if is_lacking or re.search(r"/(dismiss|history|resize|drain|exclusions)\b", target)
+        else usual
+    )
 
 
 @suite.case
