@@ -236,7 +236,7 @@ static err_t place_subscriber(struct classes *table, struct slice name,
     const struct class_group *group = class_group_isolated(table, name);
     uint64_t from_id = subscriber->class_id;
     struct subscription_class *class = group ? class_by_id(group, from_id) : NULL;
-    if (!class_serves(class, subscriber->set)) {
+    if (!class || !class_serves(class, subscriber->set)) {
         err_t e = class_enter(table, name, subscriber->set, from_id, CONSUME_NONE, &class);
         subscriber->class_id = e ? 0 : class->set->id;
         if (e) {
