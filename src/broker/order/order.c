@@ -222,11 +222,20 @@ bool order_is_done(const struct order_queue *q, int64_t offset)
     return m && m->acked;
 }
 
-bool order_has_passed(const struct order_queue *q, int64_t offset)
+bool order_has_passed(const struct order_queue *q, int64_t offset, uint64_t group)
 {
-    if (!q || !q->by_groups) return false;
-    size_t at = find_place(q, offset);
-    return at < q->count && q->messages[at].from <= offset && offset < q->messages[at].offset;
+    if (!q || !q->by_groups || order_find_message(q, offset)) return false;
+    for (size_t at = find_place(q, offset); at < q->count; at++)
+        if (q->messages[at].group == group) return true;
+    return false;
+}
+
+int64_t order_find_leftovers(const struct order_queue *q, int64_t first_wanted, int64_t now_ms)
+{
+    if (!q || !q->by_groups) return -1;
+    size_t count = 0;
+    while (count < q->count && q->messages[count].offset < first_wanted && !is_out(&q->messages[count], now_ms)) count++;
+    return count ? q->messages[count - 1].offset + 1 : -1;
 }
 
 /* Whatever is out of the group is out in order: the others of it wait. */

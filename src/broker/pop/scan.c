@@ -426,6 +426,7 @@ struct group_scan {
     size_t count;
     struct buf skipped;              /* uint64_t: groups that have to wait for one of theirs */
     int64_t from;                    /* behind the last message that matched */
+    int64_t first_wanted;            /* no unacknowledged message before it matches */
 };
 
 static bool is_skipped(const struct group_scan *s, uint64_t group)
@@ -450,11 +451,12 @@ static bool look_at(struct group_scan *s, struct slice record)
     int64_t offset = record_queue_offset(record.p), from = s->from;
     uint64_t group = message_group(record);
     /* A wider filter would otherwise deliver it after later messages of its group, and repeat those. */
-    if (order_has_passed(s->order, offset)) return true;
+    if (!is_skipped(s, group) && !is_taken(s, group) && order_has_passed(s->order, offset, group)) return true;
     s->from = offset + 1;
     /* An acknowledged message comes again after an older one of its group (invariant O11). */
     if (order_is_done(s->order, offset) && !is_taken(s, group)) return true;
     group_starts_note(s->starts, group, from);
+    if (offset < s->first_wanted) s->first_wanted = offset;
     bool mine = !is_skipped(s, group) && order_turn_of(s->order, offset, group, poll->header->attempt_id, poll->pop_ms) == ORDER_TAKE;
     if (!mine) {
         if (!is_skipped(s, group)) buf_put(&s->skipped, &group, sizeof group);
@@ -527,6 +529,31 @@ static bool must_reach_end(const struct poll *poll, const struct scanned *t, int
 }
 
 /* From the first message that is not acknowledged on, over those whose group is busy. */
+/* The scan leaves out the backlog of the busy message groups, which is still wanted. */
+static int64_t first_unscanned(const struct group_starts *starts, int64_t scan_offset)
+{
+    int64_t first = INT64_MAX;
+    for (size_t i = 0; i < starts->count; i++)
+        if (starts->groups[i].from < scan_offset && starts->groups[i].from < first) first = starts->groups[i].from;
+    return first;
+}
+
+/* Moves the offset over messages that only an earlier filter wanted. Only a pop can do that. */
+static void pass_leftovers(struct group_scan *s, int64_t scan_end)
+{
+    struct poll *poll = s->poll;
+    struct lease_queue *q = s->q;
+    int64_t next = order_find_leftovers(s->order, s->first_wanted < scan_end ? s->first_wanted : scan_end, poll->pop_ms);
+    if (next <= q->next) return;
+    if (poll->notification) {
+        poll->messages++;
+        return;
+    }
+    order_skip(&poll->pop->order, q->topic, q->group, q->queue_id, next);
+    pass(poll->pop, q, order_next(s->order));
+    poll->unfinished |= !s->count;
+}
+
 static void scan_groups(struct poll *poll, const struct scanned *t, struct lease_queue *q)
 {
     struct group_starts_scan starts;
@@ -536,6 +563,7 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
     struct group_starts_reader reader = {q->next, poll->filter.hash, poll->header->attempt_id, poll->pop_ms};
     s.from = group_starts_begin(s.order, &reader, &starts);
     int64_t start_offset = q->next, first = s.from, at = first, max_offset = 0;
+    s.first_wanted = first_unscanned(&starts.starts, first);
     bool more = true;
     while (more && at - start_offset < GROUP_WINDOW) {
         struct read_result r;
@@ -568,6 +596,7 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
     }
     if (poll->notification) poll->messages += s.count;
     else if (s.count) take_groups(&s, start_offset);
+    if (!poll->cold) pass_leftovers(&s, at);
     if (s.count && max_offset > s.from && !s.skipped.n && first == start_offset) poll->rest += max_offset - s.from;
     buf_done(&s.records);
     buf_done(&s.skipped);

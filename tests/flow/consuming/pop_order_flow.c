@@ -493,6 +493,30 @@ TEST(pop_groups, a_scan_with_one_filter_hides_nothing_from_another)
     flow_stop(f);
 }
 
+TEST(pop_groups, a_narrower_filter_does_not_wait_for_messages_that_it_excludes)
+{
+    for (int acknowledges = 0; acknowledges < 2; acknowledges++) {
+        struct flow *f = start(NULL);
+        send_in(f, "a;TAGS=y", "a0");
+        struct popped held = pop_tagged(f, "x||y", 32);
+        send_in(f, "a;TAGS=y", "a1");
+        send_in(f, "b;TAGS=x", "b0");
+        struct popped p = pop_tagged(f, "x||y", 32);
+        EXPECT_TEXT(p.messages[0].m.body, "b0");
+        EXPECT_EQ(pop_ack(f, "G", &p.messages[0]), RESPONSE_SUCCESS);
+        EXPECT_EQ(pop_tagged(f, "x", 32).count, 0);
+        EXPECT_EQ(flow_offset(f, "G", "T", 0), 0);
+        if (acknowledges) EXPECT_EQ(pop_ack(f, "G", &held.messages[0]), RESPONSE_SUCCESS);
+        /* The wider filter counts for a minute more. */
+        for (int i = 0; i < 16; i++) {
+            sim_run_for(f->sim, 5000);
+            EXPECT_EQ(pop_tagged(f, "x", 32).count, 0);
+        }
+        EXPECT_EQ(flow_offset(f, "G", "T", 0), 3);
+        flow_stop(f);
+    }
+}
+
 TEST(pop_groups, are_known_after_any_end)
 {
     for (int how = 0; how < 3; how++) {
