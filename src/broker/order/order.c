@@ -230,12 +230,13 @@ bool order_has_passed(const struct order_queue *q, int64_t offset, uint64_t grou
     return false;
 }
 
-int64_t order_find_leftovers(const struct order_queue *q, int64_t first_wanted, int64_t now_ms)
+int64_t order_find_leftovers(const struct order_queue *q, int64_t first_wanted, bool has_passed, int64_t now_ms)
 {
     if (!q || !q->by_groups) return -1;
     size_t count = 0;
     while (count < q->count && q->messages[count].offset < first_wanted && !is_out(&q->messages[count], now_ms)) count++;
-    return count ? q->messages[count - 1].offset + 1 : -1;
+    if (!count && !has_passed) return -1;
+    return count < q->count && q->messages[count].offset < first_wanted ? q->messages[count].offset : first_wanted;
 }
 
 /* Whatever is out of the group is out in order: the others of it wait. */

@@ -120,9 +120,9 @@ int64_t order_unlocked(struct order *o, int64_t now_ms, void (*each)(void *ctx, 
 bool order_is_done(const struct order_queue *q, int64_t offset);
 /* Whether an earlier pop's filter has passed over the message, and handed out a later one of its group. */
 bool order_has_passed(const struct order_queue *q, int64_t offset, uint64_t group);
-/* After a change of the filter, the offset can wait for a message that no pop wants any more. Returns the offset behind the
- * entries before `first_wanted` that are not in flight, or -1 if there are none. */
-int64_t order_find_leftovers(const struct order_queue *q, int64_t first_wanted, int64_t now_ms);
+/* After a change of the filter, the offset can wait for a message that no pop takes any more: an entry before `first_wanted`, or
+ * with `has_passed` one that order_has_passed(). Returns the first offset that is wanted or in flight then, and else -1. */
+int64_t order_find_leftovers(const struct order_queue *q, int64_t first_wanted, bool has_passed, int64_t now_ms);
 enum order_turn { ORDER_TAKE, ORDER_SKIP };
 /* The result does not depend on `offset`; the search for a message in flight starts there. */
 enum order_turn order_turn_of(const struct order_queue *q, int64_t offset, uint64_t group, struct slice attempt_id, int64_t now_ms);

@@ -427,6 +427,7 @@ struct group_scan {
     struct buf skipped;              /* uint64_t: groups that have to wait for one of theirs */
     int64_t from;                    /* behind the last message that matched */
     int64_t first_wanted;            /* no unacknowledged message before it matches */
+    bool has_passed;                 /* it has met a message that an earlier filter passed over */
 };
 
 static bool is_skipped(const struct group_scan *s, uint64_t group)
@@ -451,7 +452,10 @@ static bool look_at(struct group_scan *s, struct slice record)
     int64_t offset = record_queue_offset(record.p), from = s->from;
     uint64_t group = message_group(record);
     /* A wider filter would otherwise deliver it after later messages of its group, and repeat those. */
-    if (!is_skipped(s, group) && !is_taken(s, group) && order_has_passed(s->order, offset, group)) return true;
+    if (!is_skipped(s, group) && !is_taken(s, group) && order_has_passed(s->order, offset, group)) {
+        s->has_passed = true;
+        return true;
+    }
     s->from = offset + 1;
     /* An acknowledged message comes again after an older one of its group (invariant O11). */
     if (order_is_done(s->order, offset) && !is_taken(s, group)) return true;
@@ -543,7 +547,7 @@ static void pass_leftovers(struct group_scan *s, int64_t scan_end)
 {
     struct poll *poll = s->poll;
     struct lease_queue *q = s->q;
-    int64_t next = order_find_leftovers(s->order, s->first_wanted < scan_end ? s->first_wanted : scan_end, poll->pop_ms);
+    int64_t next = order_find_leftovers(s->order, s->first_wanted < scan_end ? s->first_wanted : scan_end, s->has_passed, poll->pop_ms);
     if (next <= q->next) return;
     if (poll->notification) {
         poll->messages++;

@@ -517,6 +517,26 @@ TEST(pop_groups, a_narrower_filter_does_not_wait_for_messages_that_it_excludes)
     }
 }
 
+TEST(pop_groups, two_filters_do_not_wait_for_each_other_at_a_passed_message)
+{
+    struct flow *f = start(NULL);
+    send_in(f, "a;TAGS=x", "a0");
+    struct popped first = pop_tagged(f, "x||z", 32);
+    send_in(f, "b;TAGS=y", "b0");
+    send_in(f, "a;TAGS=z", "a1");
+    send_in(f, "b;TAGS=x", "b1");
+    struct popped p = pop_tagged(f, "x||z", 32);
+    EXPECT_TEXT(p.messages[0].m.body, "b1");
+    EXPECT_EQ(pop_ack(f, "G", &p.messages[0]), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_tagged(f, "x||y", 32).count, 0);
+    EXPECT_EQ(pop_ack(f, "G", &first.messages[0]), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_tagged(f, "x||y", 32).count, 0);
+    p = pop_tagged(f, "x||z", 32);
+    EXPECT_EQ(p.count, 1);
+    EXPECT_TEXT(p.messages[0].m.body, "a1");
+    flow_stop(f);
+}
+
 TEST(pop_groups, are_known_after_any_end)
 {
     for (int how = 0; how < 3; how++) {
