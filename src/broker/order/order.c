@@ -444,12 +444,23 @@ void order_skip(struct order *o, struct slice topic, struct slice group, int32_t
     changed(o, q);
 }
 
+/* After a restore, the offset of an old pop can name a newer message, or none. One that is not in memory is old. */
+static bool was_stored_by(struct store *store, struct slice topic, int32_t queue_id, int64_t offset, int64_t pop_ms)
+{
+    if (offset >= store_max_offset(store, topic, queue_id)) return false;
+    int64_t stored_ms = store_time_of(store, topic, queue_id, offset);
+    if (!store_is_cold(store)) return stored_ms <= pop_ms;
+    store_forget_cold(store);
+    return true;
+}
+
 enum order_result order_ack(struct order *o, struct slice topic, struct slice group, int32_t queue_id, int64_t offset, int64_t pop_ms,
                             int64_t *out_next)
 {
     struct order_queue *q = order_find(o, topic, group, queue_id);
     if (!q) {
         if (pop_ms <= breaks_deleted_ms(o->broker, topic)) return ORDER_IGNORED;
+        if (!was_stored_by(o->broker->store, topic, queue_id, offset, pop_ms)) return ORDER_IGNORED;
         /* It was forgotten, or never known. The original goes on behind it, also over what is not acknowledged. */
         *out_next = offset + 1;
         return offset == offsets_query(o->broker->offsets, topic, group, queue_id) ? ORDER_OK : ORDER_IGNORED;
