@@ -1,8 +1,10 @@
 #include "broker/breaks/stale_offsets.h"
 
 #include "base/log.h"
+#include "broker/breaks/breaks.h"
 #include "broker/breaks/broadcasters.h"
 #include "broker/breaks/state.h"
+#include "broker/classes/classes.h"
 #include "codec/lmq.h"
 #include "codec/remoting/requests.h"
 
@@ -89,6 +91,15 @@ static bool is_groups_stale_offset(const struct check *c)
     return c->use->offset > 0 && c->use->offset == stale_offset_of(find_reader(c, NULL));
 }
 
+/* A libskylark consumer that ends commits on a new connection without a heartbeat. */
+static bool may_be_last_commit(const struct check *c)
+{
+    const struct offset_use *use = c->use;
+    return use->call->code == REQUEST_UPDATE_CONSUMER_OFFSET && !c->member &&
+           c->point->kind == BREAK_DELETION && !classes_is_tool(c->broker, use->call->conn) &&
+           breaks_is_former_group(c->broker, use->queue.topic, use->consumer_group);
+}
+
 /* Returns whether a sender of which nothing is known may have an offset from before the break. */
 static bool is_suspect(const struct check *c)
 {
@@ -107,7 +118,7 @@ static bool is_suspect(const struct check *c)
     if (mappings_find(&b->mappings, use->queue.topic) ||
         !slice_eq(use->queue.group, use->consumer_group))
         return false;
-    if (!c->client_id) return keeps_offsets || use->call->oneway;
+    if (!c->client_id) return keeps_offsets || use->call->oneway || may_be_last_commit(c);
     if (broadcasters_since(b, broadcasters_key(b, c->member, use->queue.topic)) <= c->point->at_ms)
         return true;
     /* Later, an unknown client id is more likely a restarted client that has kept valid offsets. */
@@ -260,7 +271,7 @@ static bool is_stale_commit(const struct check *c)
     bool may_be_old = use->offset <= stale_offset_of(c->reader);
     bool was_served = use->known && use->known->last.at_ms && use->offset <= use->known->pulled;
     if (was_served && (is_verified || !c->member)) return false;
-    if (c->member || c->is_push || use->call->oneway) {
+    if (c->member || c->is_push || use->call->oneway || may_be_last_commit(c)) {
         if (may_be_old || is_verified) return may_be_old;
         return c->is_push || !was_looked_up(c, seek_of(use->call));
     }
