@@ -4,6 +4,7 @@
  * sent. The last such consumer stops only when those messages have arrived. An orderly push
  * consumer is owed only the messages that all versions subscribe to. */
 #include "broker/classes/share.h"
+#include "failover/node.h"
 #include "sim/model/consumers.h"
 
 #include <stdio.h>
@@ -118,6 +119,13 @@ static void note_receipt(struct model *m, struct deployments *d, struct instance
         owe(m, d, instance->version.kinds & ALL_TAGS << topic * TAGS, group);
 }
 
+static bool is_shared(const struct model *m, int group)
+{
+    const struct host *leader = replica_group_leader(m->groups[group]);
+    const struct broker *b = leader ? leader->failover->broker : NULL;
+    return b && share_is_active(b, SLICE("rolling"));
+}
+
 static void on_receive(struct model *m, void *state, struct send *s, int reader,
                        const struct sky_message *message)
 {
@@ -127,7 +135,7 @@ static void on_receive(struct model *m, void *state, struct send *s, int reader,
     bool is_first = !sky_message_reconsume_times(message);
     if (reader == PLAIN_POP && is_first) judge(m, d, s, group);
     model_count(m, "messages passed on", is_copy);
-    if (is_copy) model_use(m, "share", s);
+    if (is_copy || (reader == d->reader && is_shared(m, group))) model_use(m, "share", s);
     if (is_copy && (reader != d->reader || group_of(m, d)->is_ordered))
         ledger_fail(m->ledger, "order: %s received a copy of message %s",
                     m->history.readers[reader].name, s->id);
@@ -219,11 +227,24 @@ static void start_instance(struct model *m, struct deployments *d, struct versio
         owe(m, d, version.kinds & ~(ALL_TAGS << TOPIC_LOCAL * TAGS), group);
 }
 
+static bool is_read_by_another(const struct deployments *d, const struct instance *one, int topic)
+{
+    for (const struct instance *i = d->instances; i < d->instances + INSTANCES; i++) {
+        if (i != one && is_running(i) && tags_of(i->version, topic)) return true;
+    }
+    return false;
+}
+
 static void stop_instance(struct model *m, struct deployments *d, struct instance *instance)
 {
     d->leaving = instance->version.kinds;
     for (const struct instance *i = d->instances; i < d->instances + INSTANCES; i++) {
         if (i != instance && is_running(i)) d->leaving &= ~i->version.kinds;
+    }
+    /* A removed topic keeps its lag, which an operator would have to skip before a drain. */
+    for (int topic = 0; topic < TOPICS; topic++) {
+        unsigned tags = tags_of(instance->version, topic);
+        m->blocks_drain |= tags && !is_read_by_another(d, instance, topic);
     }
     stop_owing(d, d->leaving);
     excuse(m, d, d->leaving, true);
