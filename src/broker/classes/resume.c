@@ -1,8 +1,8 @@
 /* Remembers where a gone class stood before it began to follow its successors.
  *
  * The broker cannot tell a replaced class from an application that restarts beside another one. So
- * a class that returns while a successor still has consumers continues where it stopped, and may
- * repeat messages (invariant SC15). The position is a cursor in the offset table. */
+ * a class that returns continues where it stopped, and may repeat messages (invariant SC15). The
+ * position is a cursor in the offset table. */
 #include "broker/classes/classes_state.h"
 
 #include "broker/feature.h"
@@ -46,17 +46,6 @@ void resume_forget(const struct subscription_class *class)
     buf_done(&cursor);
 }
 
-static bool has_running_successor(const struct subscription_class *class)
-{
-    int64_t now_ms = tasks_wall_ms(class_broker(class)->tasks);
-    for (size_t i = 0; i < class->successor_count; i++) {
-        const struct subscription_class *next = class_by_token(class->group, class->successors[i]);
-        /* After a start of the broker, `seen_ms` lies ahead while consumers may reconnect. */
-        if (next && (next->members || next->seen_ms > now_ms)) return true;
-    }
-    return false;
-}
-
 static void rewind_queue(struct broker *b, const struct group_queue *queue, int64_t offset)
 {
     if (offset < 0 ||
@@ -75,7 +64,7 @@ void resume_class(const struct subscription_class *class)
     struct broker *b = class_broker(class);
     struct buf cursor = BUF_EMPTY;
     resume_put_cursor_name(class, &cursor);
-    for (size_t i = 0; has_running_successor(class) && i < class->set->count; i++) {
+    for (size_t i = 0; i < class->set->count; i++) {
         struct group_queue queue = {class_stored_as(class), class->set->filters[i].topic, 0};
         for (; queue.queue_id < class_queue_count(b, queue.topic); queue.queue_id++) {
             rewind_queue(
