@@ -4,7 +4,6 @@
 #include "broker/breaks/breaks.h"
 #include "broker/breaks/broadcasters.h"
 #include "broker/breaks/state.h"
-#include "broker/classes/classes.h"
 #include "codec/lmq.h"
 #include "codec/remoting/requests.h"
 
@@ -96,7 +95,7 @@ static bool may_be_last_commit(const struct check *c)
 {
     const struct offset_use *use = c->use;
     return use->call->code == REQUEST_UPDATE_CONSUMER_OFFSET && !c->member &&
-           c->point->kind == BREAK_DELETION && !classes_is_tool(c->broker, use->call->conn) &&
+           c->point->kind == BREAK_DELETION && !use->is_from_tool &&
            breaks_is_former_group(c->broker, use->queue.topic, use->consumer_group);
 }
 

@@ -15,6 +15,7 @@ struct offset_use {
     const struct queue_offsets *known; /* NULL if the group has none in the queue */
     int64_t offset;
     bool is_committing_pull;
+    bool is_from_tool; /* Its connection has asked for a group's progress. */
 };
 
 struct pull_redirect {

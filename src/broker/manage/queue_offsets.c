@@ -158,6 +158,7 @@ static const char *commit(struct broker *b, const struct call *call,
     /* A Java 4 push consumer keeps committing its old offset for 10 s. */
     if (call->oneway && known && known->last.was_reset) return "Offset has been previously reset";
     struct offset_use use = {call, h->consumer_group, {stored_as, h->topic, h->queue_id}, known, h->commit_offset};
+    use.is_from_tool = classes_is_tool(b, call->conn);
     if (!share_accepts_commit(b, call->conn, &(struct group_queue){stored_as, h->topic, h->queue_id}, h->commit_offset))
         return "the offset is ignored: another consumer reads the queue";
     if (stale_offsets_ignore_commit(b, &use))
