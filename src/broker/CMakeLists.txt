@@ -93,6 +93,9 @@ room(broker
     classes/resolve.c
     classes/resume.c
     classes/retries.c
+    classes/share/absence_rows.c
+    classes/share/absences.c
+    classes/share/catch_up.c
     classes/share/placement.c
     classes/share/queues.c
     classes/share/read.c

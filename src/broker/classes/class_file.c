@@ -1,7 +1,7 @@
 /* config/subscriptionClasses.json. Each write takes a snapshot of the table, waits until the
  * consumer offsets of that moment are on disk, and then writes the snapshot (invariant SC2). */
 #include "broker/classes/classes_state.h"
-#include "broker/classes/share/share_state.h"
+#include "broker/classes/share/absence_rows.h"
 #include "broker/feature.h"
 #include "broker/replicated/replicated.h"
 
@@ -42,6 +42,7 @@ struct stored_group {
 };
 
 struct stored_table {
+    struct stored_absences absences;
     BEAN_LIST(struct stored_group) groups;
 };
 
@@ -91,6 +92,7 @@ static const struct bean_field group_rows[] = {
 static const struct bean group_bean = BEAN(struct stored_group, group_rows, NULL);
 
 static const struct bean_field table_rows[] = {
+    ROW(stored_table, absences, "absences", list, &stored_absence_bean),
     ROW(stored_table, groups, "groups", list, &group_bean),
 };
 static const struct bean table_bean = BEAN(struct stored_table, table_rows, NULL);
@@ -191,6 +193,7 @@ static void encode_table(const struct classes *table, struct buf *out)
             row->classes.items[row->classes.count++] = describe_class(group->classes[i], &arena);
         }
     }
+    stored.absences = absence_rows_describe(table, &arena);
     buf_clear(out);
     bean_encode(&table_bean, &stored, JSON_PRETTY, out);
     arena_done(&arena);
@@ -342,6 +345,8 @@ static err_t decode_table(void *ctx, struct slice text)
     for (size_t i = 0; !e && i < stored.groups.count; i++) {
         e = load_group(table, &stored.groups.items[i]);
     }
+    if (!e) e = absence_rows_load(table, &stored.absences);
+    if (e) absences_done(table);
     for (size_t at = 0; e && (entry = map_next(&table->groups, &at));) {
         class_group_free(entry->value);
     }
@@ -405,12 +410,16 @@ static void begin_write(void *ctx)
     offsets_when_saved(table->broker->offsets, &file->step);
 }
 
+uint64_t class_file_mark_table(struct classes *table)
+{
+    if (!table->stopped && !table->file.writing_version)
+        timer_start(table->broker->tasks, &table->file.start, 0);
+    return ++table->file.version;
+}
+
 void class_file_mark(struct class_group *group)
 {
-    struct classes *table = group->table;
-    group->version = ++table->file.version;
-    if (table->stopped || table->file.writing_version) return;
-    timer_start(table->broker->tasks, &table->file.start, 0);
+    group->version = class_file_mark_table(group->table);
 }
 
 bool classes_are_saved(const struct broker *b, struct slice name)

@@ -90,13 +90,14 @@ struct subscription_class {
     size_t predecessor_count;
     bool awaits_peers;    /* other brokers have not said yet whether it is older there */
     bool has_logged_peer; /* that it waits for one of `lacking_peers` */
-    bool pops;       /* its last read was a pop; only its first pop causes a write of the file */
-    bool popped;     /* it has popped since the broker started */
-    bool departed;   /* a consumer has left it in a way that may be temporary */
-    bool gone;       /* it has had no consumer for the grace time */
-    bool retired;    /* dropped; the record stays until its retries are handed over */
-    bool keeps_heir; /* it was dropped while the group had an heir */
-    bool merged;     /* retired, and all its pop retries go to the group's own name */
+    bool pops;          /* its last read was a pop; only its first pop causes a write of the file */
+    bool popped;        /* it has popped since the broker started */
+    bool departed;      /* a consumer has left it in a way that may be temporary */
+    bool gone;          /* it has had no consumer for the grace time */
+    bool retired;       /* dropped; the record stays until its retries are handed over */
+    bool keeps_heir;    /* it was dropped while the group had an heir */
+    bool is_superseded; /* retired in mode share; share/absences.h keeps its backlog */
+    bool merged;        /* retired, and all its pop retries go to the group's own name */
 };
 
 /* A gone class that only other brokers have. */
@@ -173,6 +174,10 @@ struct transfer {
      * is its class if the group was split. */
     struct classes *table;
     struct slice group;
+    /* With those two, for the messages that a subscription has missed (share/catch_up.c). */
+    const struct absence *absence;
+    const struct read_filter *filter; /* may be NULL */
+    int64_t end_offset;
 };
 
 /* A walk over the offset table in search of stranded retries. */
@@ -199,6 +204,13 @@ struct handover {
     bool failed;
 };
 
+/* The ended subscriptions of all groups (share/absences.h). */
+struct absences {
+    struct list list; /* struct absence, oldest first */
+    size_t count, bytes;
+    uint64_t last_token;
+};
+
 struct classes {
     struct broker *broker;
     struct map groups;             /* group name -> struct class_group */
@@ -213,6 +225,7 @@ struct classes {
     struct class_file file;
     struct handover handover;
     struct stranded_round stranded;
+    struct absences absences;
     class_read_watcher *read_watcher; /* may be NULL */
     struct timer tick;
     bool stopped;
@@ -311,6 +324,9 @@ void matchers_free(const struct subscription_set *set, struct class_matcher *mat
 
 /* Returns whether a message with these properties matches the filter. */
 bool matcher_matches(const struct class_matcher *matcher, struct slice properties);
+
+/* Returns whether it matches every message with this tag. SQL92 is never known to. */
+bool matcher_takes_tag(const struct class_matcher *matcher, struct slice tag);
 
 /* Returns whether the set subscribes to a message of the topic with these properties. */
 bool matchers_match(const struct subscription_set *set, const struct class_matcher *matchers,
@@ -644,6 +660,9 @@ bool handover_has_unread(const struct broker *b, struct slice group, struct slic
 /* Returns whether a name in the offset table is that of a cursor. */
 bool handover_is_cursor_name(struct slice name);
 
+/* Appends the name of a cursor that belongs to this storage name. */
+void handover_put_cursor(struct slice stored_as, uint64_t token, struct buf *out);
+
 /* Returns whether the class has retries that a successor has not been given yet, and starts to copy
  * some unless a batch is in progress. */
 bool handover_continue(const struct subscription_class *class);
@@ -679,6 +698,9 @@ err_t class_file_open(struct classes *table) MUST_CHECK;
 
 /* Schedules a write after a change of the group. */
 void class_file_mark(struct class_group *group);
+
+/* Does the same after a change that no consumer waits for. Returns the version that has it. */
+uint64_t class_file_mark_table(struct classes *table);
 
 /* Fails all waiters, and starts no more writes. */
 void class_file_stop(struct classes *table);

@@ -1,6 +1,7 @@
 /* Copies the pending retries of a gone class to its successors, one batch at a time. In the same
  * way a new class inherits the pop retries that the group had before it was split, and an
- * heir gets the messages that heir.c chooses. It also moves the retries that stranded.c finds.
+ * heir gets the messages that heir.c chooses. It also moves the retries that stranded.c finds,
+ * and runs the batches of share/catch_up.c.
  *
  * The gone class keeps its retries, in case it returns. How far they have been copied is recorded
  * in the offset table under a cursor name, after the copies are stored: a crash can repeat a copy,
@@ -9,6 +10,7 @@
 
 #include "base/log.h"
 #include "broker/classes/copies.h"
+#include "broker/classes/share/absences.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
@@ -18,18 +20,24 @@
 #include "codec/stored/record.h"
 #include "meta/names.h"
 
+enum { FILTERED_SCAN = 4096 };
 enum { BATCH_MESSAGES = 64, BATCH_BYTES = 1 << 20, CURSOR_SUFFIX_BYTES = SUBSCRIPTION_ID_TEXT };
 
 /* --- cursors --- */
 
 /* No group name can contain '#'. */
+void handover_put_cursor(struct slice stored_as, uint64_t token, struct buf *out)
+{
+    char digits[SUBSCRIPTION_ID_TEXT];
+    buf_put_slice(out, stored_as);
+    buf_put_u8(out, '#');
+    buf_put_slice(out, subscription_id_format(token, digits));
+}
+
 void handover_put_cursor_name(const struct subscription_class *class, uint64_t successor,
                               struct buf *out)
 {
-    char digits[SUBSCRIPTION_ID_TEXT];
-    buf_put_text(out, class->stored_as);
-    buf_put_u8(out, '#');
-    buf_put_slice(out, subscription_id_format(successor, digits));
+    handover_put_cursor(class_stored_as(class), successor, out);
 }
 
 bool handover_is_cursor_name(struct slice name)
@@ -140,6 +148,7 @@ static bool has_other_receiver(const struct transfer *t, const struct message *m
 
 static bool is_passed_on(const struct transfer *t, const struct message *m, struct slice origin)
 {
+    if (t->absence) return catch_up_takes(t, m, origin);
     if (!t->from) return stranded_is_owed(t, m);
     if (!t->to) return true;
     if (!class_matches(t->to, origin, m->properties)) return false;
@@ -152,6 +161,7 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
 {
     struct classes *table = table_of(t);
     struct broker *b = table->broker;
+    if (t->absence) return catch_up_copy(t, m, on_stored, table);
     struct copy_target target = {group_of(t), t->cursor, origin, is_for_pulls(t), !t->from};
     if (t->from) target.reader = t->to ? class_stored_as(t->to) : target.group;
     /* No pop can get a retry whose topic is not here, and it must not hold up those behind it. */
@@ -246,6 +256,11 @@ static size_t copy_records(const struct transfer *t, const struct read_result *r
 static void log_copies(const struct transfer *t, size_t copies)
 {
     char from[SUBSCRIPTION_ID_TEXT], to[SUBSCRIPTION_ID_TEXT];
+    if (t->absence) {
+        log_often("subscription.caught_up group=\"%.*s\" topic=\"%.*s\" messages=%zu",
+                  SLICE_ARG(t->group), SLICE_ARG(absence_topic(t->absence)), copies);
+        return;
+    }
     if (!t->from) {
         log_often("group.retries_moved group=\"%.*s\" from=\"%.*s\" messages=%zu",
                   SLICE_ARG(t->group), SLICE_ARG(t->topic), copies);
@@ -308,8 +323,11 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
         .offset = offset,
         .max_messages = BATCH_MESSAGES,
         .max_bytes = BATCH_BYTES,
-        .max_scan = BATCH_MESSAGES,
+        .max_scan = t->filter ? FILTERED_SCAN : BATCH_MESSAGES,
+        .filter = t->filter,
     };
+    if (t->absence && request.max_scan > t->end_offset - offset)
+        request.max_scan = (int32_t)(t->end_offset - offset);
     struct read_result result;
     batch->busy = true;
     store_read(table->broker->store, &request, &result);
@@ -322,14 +340,14 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     buf_clear(&batch->cursor);
     buf_put_slice(&batch->cursor, t->cursor);
     batch->queue_id = queue_id;
-    batch->is_move = t->choose || !t->from;
+    batch->is_move = t->choose || (!t->from && !t->absence);
     batch->moves_in = batch->is_move ? class_group_find(table, group_of(t)) : NULL;
     batch->first_offset = offset;
     batch->next_offset = result.next_offset;
     batch->failed = result.next_offset <= offset;
     batch->storing = 1;
     struct group_queue queue = {t->from ? class_stored_as(t->from) : t->cursor, t->topic, queue_id};
-    if (table->read_watcher && (batch->is_move || result.status != READ_FOUND))
+    if (table->read_watcher && !t->absence && (batch->is_move || result.status != READ_FOUND))
         table->read_watcher(table->broker, &queue, offset, &result);
     size_t copies = copy_records(t, &result);
     if (copies) log_copies(t, copies);

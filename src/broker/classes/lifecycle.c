@@ -1,7 +1,7 @@
 /* How a class appears, goes, and is removed. README.md has the state table. */
 #include "broker/classes/classes_state.h"
 #include "broker/classes/expiry.h"
-#include "broker/classes/share/share_state.h"
+#include "broker/classes/share/absences.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
@@ -325,7 +325,8 @@ static void log_dropped(const struct subscription_class *class, const char *reas
     char id[SUBSCRIPTION_ID_TEXT];
     long long lag = class_lag(class), waiting = arrivals_at_most(class);
     subscription_id_format(class->set->id, id);
-    if (class->keeps_heir || was_widened(class) || (!lag && !waiting)) {
+    bool is_taken_over = class->keeps_heir || class->is_superseded || was_widened(class);
+    if (is_taken_over || (!lag && !waiting)) {
         log_info("class.dropped group=\"%s\" class=%s reason=\"%s\" lag=%lld", class->group->name,
                  id, reason, lag);
         return;
@@ -398,6 +399,7 @@ void classes_group_deleted(struct broker *b, struct slice name)
 {
     struct class_group *group = class_group_find(feature_classes(b), name);
     orphans_delete(feature_classes(b), name);
+    absences_forget_group(feature_classes(b), name);
     if (!group) return;
     class_group_merge(group);
     for (size_t i = group->count; i-- > 0;) {
@@ -550,9 +552,10 @@ void classes_tick(void *ctx)
     for (size_t at = 0; ready && (entry = map_next(&table->groups, &at));) {
         soon |= tend_group(entry->value);
     }
+    if (ready) soon |= absences_tend(table);
     if (soon)
         classes_schedule(table, CLASS_TICK_MS);
-    else if (table->groups.count || table->subscriber_count ||
+    else if (table->groups.count || table->subscriber_count || table->absences.count ||
              table->broker->storage_names.orphans.count)
         classes_schedule(table, IDLE_TICK_MS);
 }
@@ -563,6 +566,7 @@ static err_t classes_open(struct broker *b)
 {
     struct classes *table = must_zero(sizeof *table);
     table->broker = b;
+    list_init(&table->absences.list);
     timer_init(&table->tick, classes_tick, table);
     timer_init(&table->stranded.timer, stranded_continue, table);
     table->stranded.opened_ms = tasks_mono_ms(b->tasks);
@@ -570,7 +574,8 @@ static err_t classes_open(struct broker *b)
     err_t e = class_file_open(table);
     if (e || b->first_role.kind == BROKER_SLAVE) return e;
     orphans_find(table);
-    if (table->groups.count || b->storage_names.orphans.count) classes_schedule(table, 0);
+    if (table->groups.count || table->absences.count || b->storage_names.orphans.count)
+        classes_schedule(table, 0);
     return NULL;
 }
 
@@ -597,6 +602,7 @@ static err_t classes_close(struct broker *b, bool offsets_saved)
     struct map_entry *entry;
     err_t e = class_file_close(table, offsets_saved);
     subscribers_done(table);
+    absences_done(table);
     for (size_t at = 0; (entry = map_next(&table->groups, &at));)
         class_group_free(entry->value);
     map_done(&table->groups);
@@ -624,7 +630,8 @@ static void classes_offset_reset(struct broker *b, struct slice topic, struct sl
                                  int32_t queue_id, int64_t offset)
 {
     struct subscription_class *class = class_by_storage_name(feature_classes(b), stored_as);
-    (void)offset;
+    absences_note_reset(feature_classes(b), &(struct group_queue){stored_as, topic, queue_id},
+                        offset);
     if (!class) return;
     resume_forget_queue(class, topic, queue_id);
     struct shared_queue *state =

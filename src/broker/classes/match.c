@@ -70,8 +70,12 @@ bool class_consumes(const struct subscription_class *class, struct slice topic)
 bool matcher_matches(const struct class_matcher *matcher, struct slice properties)
 {
     if (matcher->sql) return filter_evaluate(matcher->sql, properties) == FILTER_TRUE;
-    return subscription_is_all(&matcher->tags) ||
-           names_tag(&matcher->tags, properties_get(properties, SLICE("TAGS")));
+    return matcher_takes_tag(matcher, properties_get(properties, SLICE("TAGS")));
+}
+
+bool matcher_takes_tag(const struct class_matcher *matcher, struct slice tag)
+{
+    return subscription_is_all(&matcher->tags) || names_tag(&matcher->tags, tag);
 }
 
 bool matchers_match(const struct subscription_set *set, const struct class_matcher *matchers,

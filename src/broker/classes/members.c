@@ -1,6 +1,6 @@
 /* The mode of a group, and the classes of the consumers that send heartbeats. */
 #include "broker/classes/classes_state.h"
-#include "broker/classes/share/share_state.h"
+#include "broker/classes/share/absences.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
@@ -290,6 +290,7 @@ err_t classes_admit_member(struct broker *b, struct rpc_conn *conn, struct slice
     if (is_first) share_begin_if_listed(feature_classes(b), group);
     err_t e = member ? admit(feature_classes(b), member, 0) : NULL;
     if (e) members_leave(&b->members, conn, (struct slice){NULL, 0}, group);
+    if (!e && member) absences_note_member(feature_classes(b), member);
     return e;
 }
 

@@ -4,6 +4,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
+#include "broker/classes/share/absences.h"
 #include "broker/feature.h"
 #include "codec/handle/pop_info.h"
 
@@ -27,6 +28,18 @@ static void add_cursor_names(const struct class_group *group, struct map *names)
     }
 }
 
+static void add_absence_cursors(struct classes *table, struct map *names)
+{
+    struct buf name = BUF_EMPTY;
+    LIST_EACH(&table->absences.list, node) {
+        for (enum absence_cursor cursor = CURSOR_NEXT; cursor <= CURSOR_END; cursor++) {
+            absence_put_cursor(LIST_OWNER(node, struct absence, node), cursor, &name);
+            map_put(names, buf_slice(&name), names);
+        }
+    }
+    buf_done(&name);
+}
+
 void orphans_find(struct classes *table)
 {
     struct broker *b = table->broker;
@@ -35,6 +48,7 @@ void orphans_find(struct classes *table)
     const struct group_offsets *offsets;
     for (size_t at = 0; (entry = map_next(&table->groups, &at));)
         add_cursor_names(entry->value, &cursors);
+    add_absence_cursors(table, &cursors);
     for (size_t at = 0; (offsets = offsets_next(b->offsets, &at));) {
         struct slice name = offsets->group;
         if (handover_is_cursor_name(name)) {

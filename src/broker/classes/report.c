@@ -95,11 +95,9 @@ struct slice classes_slowest(const struct broker *b, struct slice name, struct s
 struct slice classes_listed_group(const struct broker *b, const struct group_offsets *offsets)
 {
     struct slice none = {NULL, 0};
-    if (!feature_classes(b) ||
-        (!feature_classes(b)->groups.count && !b->storage_names.orphans.count)) {
-        return offsets->group;
-    }
+    if (!feature_classes(b)) return offsets->group;
     if (handover_is_cursor_name(offsets->group)) return none;
+    if (!feature_classes(b)->groups.count && !b->storage_names.orphans.count) return offsets->group;
     struct slice name = classes_group_name(b, offsets->group);
     return slice_eq(classes_slowest(b, name, offsets->topic, -1), offsets->group) ? name : none;
 }

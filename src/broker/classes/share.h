@@ -70,6 +70,20 @@ bool share_only_waits(struct broker *b, struct slice group, uint64_t conn_id,
 /* Returns how long a subscription that overlaps with another counts without a consumer. */
 int64_t share_absence_ms(const struct broker *b);
 
+/* A subscription that has had no consumer for that time, and that no other one covers. */
+struct ended_subscription {
+    int64_t left_ms, ended_ms; /* Wall clock; when its last consumer left, and when it ended. */
+    struct slice topic, expression; /* Of one filter; valid until the classes change. */
+    bool is_kept;                   /* A consumer that returns gets the messages that it missed. */
+};
+
+/* Finds the group's latest one. */
+bool share_find_ended(const struct broker *b, struct slice group, struct ended_subscription *out);
+
+/* Lets the sender of a pop catch up, if it subscribes to messages that its group has missed. The
+ * header has the storage name of its class. */
+void share_note_pop(struct broker *b, const struct pop_header *header);
+
 /* Returns whether the message is a copy that was made for another consumer of its group. */
 bool share_is_copy(struct slice properties);
 

@@ -2,7 +2,6 @@
 
 #include "base/memory_budget.h"
 #include "base/log.h"
-#include "base/utf8.h"
 #include "broker/classes/share.h"
 #include "broker/feature.h"
 #include "broker/stats/group_outcomes.h"
@@ -13,7 +12,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { RECHECK_MS = 1000, EXPRESSION_KEPT_BYTES = 200 };
+enum { RECHECK_MS = 1000 };
 
 enum mark { MARK_UNKNOWN, MARK_SKIPPED, MARK_DELIVERED };
 enum { MARK_BITS = 2, MARK_MASK = 3, MARKS_PER_BYTE = 4 };
@@ -31,7 +30,6 @@ struct group_skips {
     struct map queues;     /* queue id and topic -> struct queue_marks */
     struct skip_total total;
     char *topic; /* of `total` */
-    struct ended_subscription ended;
 };
 
 struct skips {
@@ -211,37 +209,6 @@ const struct skip_total *skips_total(const struct broker *b, struct slice name)
     return group && group->total.messages ? &group->total : NULL;
 }
 
-static void forget_end(struct group_skips *group)
-{
-    free(group->ended.topic);
-    free(group->ended.expression);
-    group->ended = (struct ended_subscription){0};
-}
-
-void skips_note_end(struct broker *b, struct slice name, const struct class_filter *filter,
-                    int64_t left_ms)
-{
-    struct group_skips *group = map_get(&feature_skips(b)->groups, name);
-    if (!group) group = add_group(b, name);
-    forget_end(group);
-    group->ended = (struct ended_subscription){
-        .left_ms = left_ms,
-        .ended_ms = tasks_wall_ms(b->tasks),
-        .topic = must_dup(filter->topic),
-        .expression = must_dup(utf8_cut(filter->expression, EXPRESSION_KEPT_BYTES)),
-    };
-    log_warn("subscription.ended group=\"%.*s\" topic=\"%s\" expression=\"%s\" text=\"its last "
-             "consumer has left, so messages that only it matches are skipped; if no deployment "
-             "has removed it, see: skylark admin why group\"",
-             SLICE_ARG(name), group->ended.topic, group->ended.expression);
-}
-
-const struct ended_subscription *skips_find_end(const struct broker *b, struct slice name)
-{
-    const struct group_skips *group = map_get(&feature_skips(b)->groups, name);
-    return group && group->ended.topic ? &group->ended : NULL;
-}
-
 void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group_queue *queue,
                      int64_t queue_offset, const struct read_result *result)
 {
@@ -289,7 +256,6 @@ static void free_group(void *value)
 {
     struct group_skips *group = value;
     map_done_with(&group->queues, memory_table_free);
-    forget_end(group);
     free(group->topic);
     free(group);
 }
@@ -327,8 +293,6 @@ static void forget_total(struct broker *b, struct slice topic, struct slice stor
     (void)offset;
     if (group && group->topic && slice_eq(topic, slice_text(group->topic)))
         group->total.messages = 0;
-    if (group && group->ended.topic && slice_eq(topic, slice_text(group->ended.topic)))
-        forget_end(group);
 }
 
 static err_t close_skips(struct broker *b, bool offsets_saved)

@@ -7,7 +7,6 @@
 #define SKYLARK_BROKER_CLASSES_SKIPS_H
 
 #include "broker/state.h"
-#include "codec/subscription_set.h"
 
 /* So many queues have a record, each of so many of its latest offsets. */
 enum { SKIP_QUEUES_MAX = 1024, SKIP_OFFSETS = 16384 };
@@ -37,19 +36,6 @@ struct skip_total {
 
 /* Returns NULL if there is none. */
 const struct skip_total *skips_total(const struct broker *b, struct slice group);
-
-/* The last subscription that mode share has ended although no other one covers it. */
-struct ended_subscription {
-    int64_t left_ms, ended_ms; /* Wall clock; when its last consumer left, and when it ended. */
-    char *topic, *expression;  /* Of one filter that is not covered. */
-};
-
-/* Logs and remembers it, since the broker cannot tell a deployment from a consumer that is down. */
-void skips_note_end(struct broker *b, struct slice group, const struct class_filter *filter,
-                    int64_t left_ms);
-
-/* Returns NULL if none has ended since the broker's start, or since the offsets were reset. */
-const struct ended_subscription *skips_find_end(const struct broker *b, struct slice group);
 
 /* Judges a message that the group's consumer offset has passed. */
 enum skip_verdict skips_find(struct broker *b, const struct group_queue *queue,

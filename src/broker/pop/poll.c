@@ -1,4 +1,4 @@
-#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/filters/mistakes.h"
@@ -298,6 +298,7 @@ static void begin(struct broker *b, struct call *call, struct pop_header *h, boo
         filter_mistakes_note(b, &(struct filter_use){h->consumer_group, h->topic, h->exp, poll->filter.sql});
     if (!e) e = enter_class(poll);
     if (!e && !notification && h->max_msg_nums && views_note(feature_pop(b), poll->header, call)) e = enter_class(poll);
+    if (!e && filtered) share_note_pop(b, poll->header);
     if (notification && h->client_id.n && err_code(e) == ERR_SUBSCRIPTION_MISSING) {
         err_drop(e, "the proxy pops next, and is asked for the subscription then");
         poll->messages = 1;

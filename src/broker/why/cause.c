@@ -62,13 +62,10 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
                               .remedy = "If no deployment has replaced that subscription, start "
                                         "its consumer",
                               .notice = true},
-    [CAUSE_SUBSCRIPTION_ENDED] =
-        {.name = "subscription_ended",
-         .remedy_name = "reset_offset",
-         .remedy = "If no deployment has removed it, start its consumer, and go back to a time "
-                   "before its first missing message with 'skylark admin group reset-offset "
-                   "{group} {topic} --to TIME'. That also repeats the other messages since then",
-         .notice = true},
+    [CAUSE_SUBSCRIPTION_ENDED] = {.name = "subscription_ended",
+                                  .remedy_name = "none",
+                                  .remedy = "If no deployment has removed it, start its consumer",
+                                  .notice = true},
     [CAUSE_TOPIC_MISSING] =
         {.name = "topic_missing",
          .remedy_name = "correct_or_create_topic",

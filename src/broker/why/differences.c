@@ -29,7 +29,7 @@ static const char *describe_absence(struct diagnosis *diagnosis, const struct cl
         if (class->variants.items[i].consumers) continue;
         return answer_format(diagnosis->answer,
                              ". A subscription ends after %lld s without a consumer, and the "
-                             "messages that wait for it are then skipped",
+                             "group then passes the messages that wait for it",
                              (long long)(share_absence_ms(diagnosis->broker) / 1000));
     }
     return "";
@@ -66,17 +66,22 @@ void differences_report_replaced(struct diagnosis *diagnosis, const struct class
 
 static void check_ended(struct diagnosis *diagnosis)
 {
-    const struct ended_subscription *ended = skips_find_end(diagnosis->broker, diagnosis->group);
-    char left[TIME_TEXT_MAX];
-    if (!ended || diagnosis->only) return;
-    if (tasks_wall_ms(diagnosis->broker->tasks) - ended->ended_ms > LOSS_SHOWN_MS) return;
-    findings_set_topic(diagnosis, arena_copy(&diagnosis->answer->arena, slice_text(ended->topic)));
+    const struct broker *b = diagnosis->broker;
+    struct ended_subscription ended;
+    char left[TIME_TEXT_MAX], until[TIME_TEXT_MAX];
+    if (diagnosis->only || !share_find_ended(b, diagnosis->group, &ended)) return;
+    if (tasks_wall_ms(b->tasks) - ended.ended_ms > LOSS_SHOWN_MS) return;
+    findings_set_topic(diagnosis, arena_copy(&diagnosis->answer->arena, ended.topic));
     if (!findings_add(diagnosis, CAUSE_SUBSCRIPTION_ENDED, 1)) return;
+    time_text(ended.ended_ms + b->cfg->broker.class_reserved_ms, until);
     findings_describe(diagnosis,
-                      "the subscription \"%.*s\" of topic %s lost its last consumer at %s, and has "
-                      "ended. Without it, the group skips the messages that only it matches",
-                      SLICE_ARG(answer_excerpt(slice_text(ended->expression))), ended->topic,
-                      time_text(ended->left_ms, left));
+                      "the subscription \"%.*s\" of topic %.*s lost its last consumer at %s. The "
+                      "group passes the messages that only it matches. %s%s",
+                      SLICE_ARG(answer_excerpt(ended.expression)), SLICE_ARG(ended.topic),
+                      time_text(ended.left_ms, left),
+                      ended.is_kept ? "A consumer gets them if it returns before "
+                                    : "Its kind of consumer gets them only after an offset reset",
+                      ended.is_kept ? until : "");
 }
 
 void differences_check_losses(struct diagnosis *diagnosis)

@@ -315,13 +315,13 @@ static void tell_skipped(struct quest *q, const struct group_queue *queue, const
 /* A copy from the time in which a subscription had no consumer was made for that one. */
 static void tell_ended_subscription(struct quest *q, const struct message *m)
 {
-    const struct ended_subscription *ended = skips_find_end(q->broker, q->group);
-    if (!ended || !slice_eq(q->topic, slice_text(ended->topic))) return;
-    if (m->store_ms < ended->left_ms || m->store_ms > ended->ended_ms) return;
-    answer_say(&q->answer, "group %.*s has probably skipped the message %s: it was passed on while the "
+    struct ended_subscription ended;
+    if (!share_find_ended(q->broker, q->group, &ended) || !slice_eq(q->topic, ended.topic)) return;
+    if (m->store_ms < ended.left_ms || m->store_ms > ended.ended_ms) return;
+    answer_say(&q->answer, "group %.*s has probably not consumed the message %s: it was passed on while the "
                "subscription \"%.*s\" had no consumer, and that subscription has ended. See 'skylark "
                "admin why group %.*s'", SLICE_ARG(q->group), position_text(q, m),
-               SLICE_ARG(answer_excerpt(slice_text(ended->expression))), SLICE_ARG(q->group));
+               SLICE_ARG(answer_excerpt(ended.expression)), SLICE_ARG(q->group));
 }
 
 static bool has_broadcast(struct quest *q)

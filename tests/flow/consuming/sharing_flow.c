@@ -371,6 +371,90 @@ TEST(sharing, the_end_of_a_subscription_is_announced_and_named_unless_another_co
     }
 }
 
+static struct fleet start_outage(const char *stays, const char *leaves)
+{
+    struct fleet s = start_with(stays, leaves);
+    consumer_leave(&s.each[1]);
+    send_all(&s, "A", "y1 w1 z1"); /* These wait as copies. */
+    run(&s, ABSENCE_MS);
+    send_all(&s, "A", "y2 w2 z2");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "w10 w11 w20 w21");
+    return s;
+}
+
+TEST(sharing, a_consumer_that_was_down_for_long_gets_the_messages_that_only_it_matches)
+{
+    static const char *const cases[][2] = {
+        {"A:x||w", "A:y||w"}, {"A:w", "A:y||w"}, {"A:w", "A:=TAGS<>'z'"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fleet s = start_outage(cases[i][0], cases[i][1]);
+        EXPECT_EQ(classes_of(s.f).classes.count, 0);
+        EXPECT_EQ(classes_group_lag(s.f, "A"), 0);
+        join(&s, 1, cases[i][1]);
+        send_all(&s, "A", "y3");
+        run(&s, 3 * SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "y10 y11 y20 y21 y30 y31");
+        EXPECT_TEXT(finding_of(s.f, "subscription_ended"), "");
+        stop(&s);
+    }
+}
+
+TEST(sharing, missed_messages_survive_a_kill_and_go_to_a_consumer_that_returns_alone)
+{
+    struct fleet s = start_outage("A:x||w", "A:y||w");
+    consumer_leave(&s.each[0]);
+    sim_run_for(s.f->sim, 10000); /* The offsets are saved. */
+    flow_crash(s.f);
+    join(&s, 1, "A:y||w");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "y10 y11 y20 y21");
+    stop(&s);
+}
+
+TEST(sharing, each_missed_message_goes_once_to_the_first_consumer_that_asks_for_it)
+{
+    struct fleet s = start_outage("A:w", "A:*");
+    join(&s, 1, "A:y||w");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "y10 y11 y20 y21");
+    join(&s, 2, "A:*");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "z10 z11 z20 z21");
+    stop(&s);
+}
+
+TEST(sharing, missed_messages_end_with_the_reserved_time)
+{
+    struct fleet s = start_in("subscriptionClassReservedMillis=100000");
+    EXPECT_EQ(classes_set_mode(s.f, "share"), RESPONSE_SUCCESS);
+    join(&s, 0, "A:w");
+    join(&s, 1, "A:y||w");
+    run(&s, SETTLE_MS);
+    consumer_leave(&s.each[1]);
+    send_all(&s, "A", "y");
+    run(&s, 3 * ABSENCE_MS);
+    join(&s, 1, "A:y||w");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "");
+    stop(&s);
+}
+
+TEST(sharing, a_wider_subscription_gets_the_backlog_of_a_gone_class)
+{
+    struct fleet s = start_with("A:x", "A:y||z");
+    consumer_leave(&s.each[1]);
+    send_all(&s, "A", "x y z");
+    run(&s, ABSENCE_MS);
+    join(&s, 1, "A:x||y");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    join(&s, 2, "A:y||z");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "z0 z1");
+    stop(&s);
+}
+
 TEST(sharing, why_message_names_the_ended_subscription_that_a_copy_was_for)
 {
     struct fleet s = start_with("A:x||w", "A:y||w");
@@ -458,6 +542,21 @@ TEST(sharing, a_pop_passes_on_what_another_filter_wants)
     stop(&s);
 }
 
+TEST(sharing, a_pop_after_a_long_absence_gets_what_only_its_filter_matches)
+{
+    struct fleet s = start_popping("x", "x||y", false);
+    for (int64_t end_ms = sim_now_ms(s.f->sim) + ABSENCE_MS; sim_now_ms(s.f->sim) < end_ms;)
+        pop_bodies(s.f, "x", false);
+    classes_send(s.f, "A", 0, "y5");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "");
+    for (int i = 0; i < 4; i++) {
+        struct slice bodies = pop_bodies(s.f, "x||y", false);
+        snprintf(s.got[0] + strlen(s.got[0]), WORDS_MAX, " %.*s", SLICE_ARG(bodies));
+    }
+    EXPECT_GOT(&s, FIRST, "y2 y5");
+    stop(&s);
+}
+
 TEST(sharing, pops_of_disjoint_filters_each_get_theirs)
 {
     struct fleet s = start_popping("x", "y", false);
@@ -484,6 +583,10 @@ TEST(sharing, an_ordered_queue_goes_on_when_the_other_version_has_left)
     while (!(bodies = pop_bodies(s.f, "x", true)).n)
         EXPECT(sim_now_ms(s.f->sim) - began_ms < ABSENCE_MS);
     EXPECT_TEXT(bodies, "x4");
+    /* y2 would be out of order now. */
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", true), "");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", true), "");
+    EXPECT_EQ(count_skipped(s.f), 1);
     stop(&s);
 }
 

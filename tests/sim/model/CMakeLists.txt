@@ -45,7 +45,7 @@ sim_workload(devices.c ../mqtt/device.c ../mqtt/device_flows.c ../mqtt/oracle.c
   ../mqtt/oracle_records.c ../mqtt/wire.c USES mqtt_gateway)
 sim_workload(lite.c mirrors.c raw_client.c rules.c)
 sim_workload(canary.c members.c WRAPS heir_continue stranded_begin_round)
-sim_workload(deployments.c WRAPS share_begin_read)
+sim_workload(deployments.c WRAPS share_begin_read catch_up_continue)
 sim_workload(dedup.c WRAPS dedup_table_add dedup_table_find dedup_is_retry dedup_mark_is_copied)
 
 # Operators

@@ -3,7 +3,7 @@
  * A message is owed if a consumer that subscribes to it was connected to its broker when it was
  * sent. The last such consumer stops only when those messages have arrived. An orderly push
  * consumer is owed only the messages that all versions subscribe to. */
-#include "broker/classes/share.h"
+#include "broker/classes/share/absences.h"
 #include "failover/node.h"
 #include "sim/model/consumers.h"
 
@@ -296,6 +296,29 @@ static void deploy(struct model *m, void *state)
     }
 }
 
+/* One instance is down until its subscription has ended. Its messages are still owed. */
+static void interrupt(struct model *m, void *state)
+{
+    struct deployments *d = state;
+    struct instance *instance = &d->instances[model_draw(m, INSTANCES)];
+    bool was_sending = m->is_sending;
+    if (!is_running(instance) || group_of(m, d)->is_ordered) return;
+    log_info("sim.outage instance=%d", (int)(instance - d->instances));
+    m->blocks_drain = true; /* A drain does not wait for a subscription that has ended. */
+    consumer_switch(instance->consumer, false);
+    for (int step = 0; step < 2; step++) {
+        m->is_sending = was_sending;
+        m->busy_until_ms = sim_now_ms(m->sim) + STEP_MAX_MS;
+        model_run_for(m, model_draw(m, STEP_MAX_MS));
+        m->is_sending = false;
+        model_run_for(m, step ? SETTLE_MS : LONG_STEP_MS);
+    }
+    m->is_sending = was_sending;
+    consumer_switch(instance->consumer, true);
+    model_run_for(m, SETTLE_MS);
+    model_count(m, "long outages of a consumer", 1);
+}
+
 /* --- the workload --- */
 
 static void configure(struct model *m, void *state)
@@ -342,6 +365,13 @@ bool __wrap_share_begin_read(struct share_read *read, struct read_request *reque
     return !bug_is_planted("deployment-copies-nothing") && __real_share_begin_read(read, request);
 }
 
+__typeof__(catch_up_continue) __real_catch_up_continue, __wrap_catch_up_continue;
+
+bool __wrap_catch_up_continue(struct absence *absence)
+{
+    return !bug_is_planted("outage-is-not-caught-up") && __real_catch_up_continue(absence);
+}
+
 const struct workload deployments_workload = {
     .name = "deployments",
     .percent = 25,
@@ -350,18 +380,22 @@ const struct workload deployments_workload = {
     .start = start,
     .on_send = mark,
     .on_receive = on_receive,
-    .operations = (const struct operation[]){{"deploy", deploy, .most_faults = 3}, {0}},
+    .operations = (const struct operation[]){{"deploy", deploy, .most_faults = 3},
+                                             {"consumer-outage", interrupt, .most_faults = 3},
+                                             {0}},
     .bugs =
         (const struct planted_bug[]){{"deployment-copies-nothing", "deployments", "lost: rolling"},
+                                     {"outage-is-not-caught-up", "deployments", "lost: rolling"},
                                      {0}},
-    .events = NAMES("messages owed to a changing group", "messages passed on"),
+    .events = NAMES("messages owed to a changing group", "messages passed on",
+                    "long outages of a consumer"),
     .features = NAMES("share"),
 };
 
 const struct preset deployments_preset = {
     "deployments",
     .workloads = "cluster,producers,consumers,deployments",
-    .operations = "deploy,deploy,deploy",
+    .operations = "deploy,deploy,consumer-outage,deploy",
     .covering_seeds = 100,
     .quick_seeds = 8,
     .full_seeds = 200,

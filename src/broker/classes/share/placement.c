@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "broker/classes/listing.h"
+#include "broker/classes/share/absences.h"
 #include "broker/classes/share/rules.h"
 #include "broker/definitions/definitions.h"
 #include "broker/feature.h"
@@ -176,6 +177,15 @@ static struct subscription_class *add_variant(struct subscription_class *class,
     return class;
 }
 
+/* Its consumers would join another class now, so that class takes over its backlog. */
+static void supersede(struct subscription_class *class)
+{
+    for (size_t i = 0; i < class->variant_count; i++)
+        absences_begin(class, 0, i, class->seen_ms);
+    class->is_superseded = true;
+    class_retire(class, "another class subscribes to its messages");
+}
+
 struct subscription_class *share_join_class(struct class_group *group,
                                             const struct subscription_set *set, bool has_room)
 {
@@ -198,6 +208,11 @@ struct subscription_class *share_join_class(struct class_group *group,
     }
     int index = share_choose_class(candidates, count, has_room || !count);
     struct subscription_class *class = index >= 0 ? classes[index] : class_by_id(group, set->id);
+    /* This comes first, because the class has passed the backlog that the newcomer asks for. */
+    for (size_t i = 0; index >= 0 && i < count; i++) {
+        if (classes[i] != class && candidates[i].overlaps && !candidates[i].is_recent)
+            supersede(classes[i]);
+    }
     return class ? add_variant(class, set) : NULL;
 }
 
@@ -243,7 +258,7 @@ void share_tend_group(struct class_group *group)
     for (size_t i = 0; i < group->count; i++) {
         struct subscription_class *class = group->classes[i];
         if (!class->retired && class->variant_count > 1) tend_variants(class);
-        if (is_superseded(class)) class_retire(class, "another class subscribes to its messages");
+        if (is_superseded(class)) supersede(class);
     }
 }
 

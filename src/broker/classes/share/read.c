@@ -3,7 +3,6 @@
 #include "broker/classes/share/share_state.h"
 
 #include "base/log.h"
-#include "broker/classes/copies.h"
 #include "broker/classes/share/rules.h"
 #include "broker/classes/skips.h"
 #include "codec/bytes/java_hash.h"
@@ -217,6 +216,19 @@ bool share_begin_read(struct share_read *read, struct read_request *request)
 
 /* --- copying --- */
 
+err_t share_store_copy(struct broker *b, const struct copy_target *target, const struct message *m,
+                       int number, append_done *done, void *ctx)
+{
+    struct buf own = BUF_EMPTY, properties = BUF_EMPTY;
+    properties_put_without(&own, m->properties, COPIES_PROPERTY);
+    copies_put_properties(b, target, buf_slice(&own), &properties);
+    properties_put(&properties, COPIES_PROPERTY, number > 1 ? SLICE("2") : SLICE("1"));
+    err_t e = copies_store(b, target, m, buf_slice(&properties), done, ctx);
+    buf_done(&own);
+    buf_done(&properties);
+    return e;
+}
+
 struct pending_copy {
     struct shared_queue *state;
     struct tasks *tasks;
@@ -248,21 +260,15 @@ static err_t copy_message(const struct share_read *read, const struct message *m
         .is_for_pulls = !read->pops,
         .starts_reader = true,
     };
-    struct buf own = BUF_EMPTY, properties = BUF_EMPTY;
-    properties_put_without(&own, m->properties, COPIES_PROPERTY);
-    copies_put_properties(read->broker, &target, buf_slice(&own), &properties);
-    properties_put(&properties, COPIES_PROPERTY,
-                   count_copies(read, m->properties) ? SLICE("2") : SLICE("1"));
     struct pending_copy *copy = must_alloc(sizeof *copy);
     *copy = (struct pending_copy){read->state, read->broker->tasks, offset};
     read->state->storing++;
-    err_t e = copies_store(read->broker, &target, m, buf_slice(&properties), on_copy_stored, copy);
+    int number = count_copies(read, m->properties) + 1;
+    err_t e = share_store_copy(read->broker, &target, m, number, on_copy_stored, copy);
     if (e) {
         read->state->storing--;
         free(copy);
     }
-    buf_done(&own);
-    buf_done(&properties);
     return e;
 }
 

@@ -79,7 +79,9 @@ enum share_action share_decide_message(const struct message_facts *facts)
 static bool has_priority(const struct turn_facts *facts)
 {
     if (!facts->is_retry) return facts->holder_collects && !facts->claimant_collects;
-    return facts->claimant_collects && (!facts->holder_collects || facts->holder_is_blocked);
+    /* A collector may not know its role, because it asks a broker that has other classes. */
+    if (facts->holder_is_blocked && facts->subscriptions_differ) return true;
+    return facts->claimant_collects && !facts->holder_collects;
 }
 
 enum turn_decision share_decide_turn(const struct turn_facts *facts)

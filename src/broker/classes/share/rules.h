@@ -70,11 +70,12 @@ struct turn_facts {
     bool
         claimant_is_preferred; /* Collectors divide the queues by their ids, and it has this one. */
     bool holder_is_connected;
-    bool holder_is_blocked; /* It waits before a message that it does not subscribe to. */
-    bool is_drained;        /* The holder has committed all that it has pulled. */
-    int64_t idle_ms;        /* Since the holder's last pull. */
-    int64_t silent_ms;      /* Since its last pull or commit. */
-    int64_t recalled_ms;    /* Since the queue was recalled; 0 if it is not. */
+    bool subscriptions_differ; /* Those of the claimant and the holder. */
+    bool holder_is_blocked;    /* It waits before a message that it does not subscribe to. */
+    bool is_drained;           /* The holder has committed all that it has pulled. */
+    int64_t idle_ms;           /* Since the holder's last pull. */
+    int64_t silent_ms;         /* Since its last pull or commit. */
+    int64_t recalled_ms;       /* Since the queue was recalled; 0 if it is not. */
 };
 
 enum turn_decision share_decide_turn(const struct turn_facts *facts);

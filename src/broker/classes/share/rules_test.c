@@ -80,7 +80,7 @@ TEST(share_rules, the_retry_queue_goes_to_a_collector_that_can_read_on)
               TURN_WAIT);
     EXPECT_EQ(TURN(.is_retry = true, .holder_collects = true, .claimant_collects = true),
               TURN_WAIT);
-    EXPECT_EQ(TURN(.is_retry = true, .holder_collects = true, .claimant_collects = true,
+    EXPECT_EQ(TURN(.is_retry = true, .holder_collects = true, .subscriptions_differ = true,
                    .holder_is_blocked = true),
               TURN_RECALL);
 }

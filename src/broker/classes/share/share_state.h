@@ -5,6 +5,7 @@
 #define SKYLARK_BROKER_CLASSES_SHARE_SHARE_STATE_H
 
 #include "broker/classes/classes_state.h"
+#include "broker/classes/copies.h"
 #include "broker/classes/share.h"
 
 /* A class has this many variants at most, with SUBSCRIPTION_SET_MAX_BYTES in all. */
@@ -43,6 +44,10 @@ struct shared_queue {
 };
 
 /* --- variants.c --- */
+
+/* Fills in a variant with a copy of the set, and frees what it has. */
+void variant_init(struct variant *out, const struct subscription_set *set);
+void variant_done(struct variant *variant);
 
 /* Returns the class's variant with this subscription id, or NULL. */
 struct variant *variants_find(const struct subscription_class *class, uint64_t id);
@@ -92,6 +97,12 @@ void share_tend_group(struct class_group *group);
 
 /* Returns whether the group's consumers agree again, so that it needs no class. */
 bool share_is_over(const struct class_group *group);
+
+/* --- read.c --- */
+
+/* Begins to store a message's first or second copy. Errors: as copies_store(). */
+err_t share_store_copy(struct broker *b, const struct copy_target *target, const struct message *m,
+                       int number, append_done *done, void *ctx) MUST_CHECK;
 
 /* --- queues.c --- */
 

@@ -117,13 +117,14 @@ static bool is_recalled(const struct claim *claim)
     return claim->holder->claimed_ms && claim->now_ms - claim->holder->claimed_ms < TURN_IDLE_MS;
 }
 
-static bool is_holder_connected(const struct claim *claim)
+/* Returns the member of the class that has this connection, or NULL. */
+static const struct member *find_member(const struct claim *claim, uint64_t conn)
 {
     struct members *members = &class_broker(claim->class)->members;
-    const struct client *client = members_client_of(members, claim->holder->conn);
+    const struct client *client = members_client_of(members, conn);
     const struct member *member =
         client ? members_find(members, client->conn, slice_text(claim->class->group->name)) : NULL;
-    return member && member->class_id == claim->class->set->id;
+    return member && member->class_id == claim->class->set->id ? member : NULL;
 }
 
 static enum turn_decision decide(const struct claim *claim, const struct group_queue *queue)
@@ -135,12 +136,16 @@ static enum turn_decision decide(const struct claim *claim, const struct group_q
     if (holder->has_old_poll && offsets &&
         offsets->last.from >= store_max_offset(store, queue->topic, queue->queue_id))
         holder->pulled_ms = claim->now_ms;
+    const struct member *holding = holder->client ? find_member(claim, holder->conn) : NULL;
+    const struct member *claiming = find_member(claim, claim->conn);
     struct turn_facts facts = {
         .is_retry = topic_name_is_retry(queue->topic),
         .claimant_collects = is_collector(claim->class, claim->conn),
         .holder_collects = is_collector(claim->class, holder->conn),
         .claimant_is_preferred = find_preferred_collector(claim->class, queue) == claim->conn,
-        .holder_is_connected = holder->client && is_holder_connected(claim),
+        .holder_is_connected = holding != NULL,
+        .subscriptions_differ =
+            holding && claiming && holding->compared_id != claiming->compared_id,
         .holder_is_blocked = holder->is_blocked,
         .is_drained = !offsets || offsets->committed >= offsets->pulled,
         .idle_ms = claim->now_ms - holder->pulled_ms,

@@ -2,7 +2,7 @@
 #include "broker/classes/share/share_state.h"
 
 #include "base/memory_budget.h"
-#include "broker/classes/skips.h"
+#include "broker/classes/share/absences.h"
 #include "broker/feature.h"
 
 #include <stdlib.h>
@@ -10,6 +10,18 @@
 static int64_t now_ms(const struct subscription_class *class)
 {
     return tasks_mono_ms(class_broker(class)->tasks);
+}
+
+void variant_init(struct variant *out, const struct subscription_set *set)
+{
+    *out = (struct variant){.set = memory_table_add(subscription_set_copy(set))};
+    out->matchers = matchers_compile(out->set, &out->arena);
+}
+
+void variant_done(struct variant *variant)
+{
+    matchers_free(variant->set, variant->matchers, &variant->arena);
+    memory_table_free(variant->set);
 }
 
 /* --- the list --- */
@@ -40,43 +52,9 @@ struct variant *variants_add(struct subscription_class *class, const struct subs
     class->variants =
         must_realloc(class->variants, (class->variant_count + 1) * sizeof *class->variants);
     struct variant *variant = &class->variants[class->variant_count++];
-    *variant = (struct variant){.set = memory_table_add(subscription_set_copy(set))};
+    variant_init(variant, set);
     variant->seen_ms = now_ms(class);
-    variant->matchers = matchers_compile(variant->set, &variant->arena);
     return variant;
-}
-
-static void free_variant(struct variant *variant)
-{
-    matchers_free(variant->set, variant->matchers, &variant->arena);
-    memory_table_free(variant->set);
-}
-
-/* Returns whether the first `kept` variants pass over messages of this filter. A topic that none of
- * them reads keeps its offsets. */
-static bool is_skipped(const struct subscription_class *class, size_t kept, struct slice topic,
-                       const struct class_matcher *matcher)
-{
-    bool is_read = false;
-    for (size_t i = 0; i < kept; i++) {
-        const struct class_filter *filter = subscription_set_find(class->variants[i].set, topic);
-        if (filter && matcher_is_covered(matcher, filter)) return false;
-        is_read |= filter != NULL;
-    }
-    return is_read;
-}
-
-static void report_end(const struct subscription_class *class, size_t kept,
-                       const struct variant *variant)
-{
-    struct broker *b = class_broker(class);
-    for (size_t i = 0; i < variant->set->count; i++) {
-        const struct class_filter *filter = &variant->set->filters[i];
-        if (!is_skipped(class, kept, filter->topic, &variant->matchers[i])) continue;
-        int64_t left_ms = tasks_wall_ms(b->tasks) - (now_ms(class) - variant->seen_ms);
-        skips_note_end(b, slice_text(class->group->name), filter, left_ms);
-        return;
-    }
 }
 
 bool variants_expire(struct subscription_class *class, int64_t before_ms)
@@ -94,9 +72,11 @@ bool variants_expire(struct subscription_class *class, int64_t before_ms)
         class->variants[kept++] = variant;
     }
     for (size_t i = kept; i < count; i++) {
-        report_end(class, kept, &class->variants[i]);
-        free_variant(&class->variants[i]);
+        int64_t unused_ms = now_ms(class) - class->variants[i].seen_ms;
+        absences_begin(class, kept, i, tasks_wall_ms(class_broker(class)->tasks) - unused_ms);
     }
+    for (size_t i = kept; i < count; i++)
+        variant_done(&class->variants[i]);
     class->variant_count = kept;
     return kept < count;
 }
@@ -104,7 +84,7 @@ bool variants_expire(struct subscription_class *class, int64_t before_ms)
 void variants_done(struct subscription_class *class)
 {
     for (size_t i = 0; i < class->variant_count; i++)
-        free_variant(&class->variants[i]);
+        variant_done(&class->variants[i]);
     free(class->variants);
     class->variants = NULL;
     class->variant_count = 0;
