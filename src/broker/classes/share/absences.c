@@ -234,12 +234,11 @@ static bool has_room(const struct classes *table)
 static void log_end(const struct absence *absence, bool is_kept)
 {
     const struct class_filter *filter = absence->filters[0].set->filters;
-    log_write(NULL, is_kept ? LOG_INFO : LOG_WARN,
-              "subscription.ended group=\"%s\" topic=\"%.*s\" expression=\"%.*s\" text=\"its last "
-              "consumer has left, so the group passes the messages that only it matches; %s\"",
-              absence->group, SLICE_ARG(filter->topic),
-              SLICE_ARG(utf8_cut(filter->expression, LOGGED_EXPRESSION_BYTES)),
-              is_kept ? "a consumer that returns gets them" : "they are skipped for good");
+    log_warn("subscription.ended group=\"%s\" topic=\"%.*s\" expression=\"%.*s\" text=\"its last "
+             "consumer has left, so the group passes the messages that only it matches; %s\"",
+             absence->group, SLICE_ARG(filter->topic),
+             SLICE_ARG(utf8_cut(filter->expression, LOGGED_EXPRESSION_BYTES)),
+             is_kept ? "a consumer that returns gets them" : "they are skipped for good");
 }
 
 static void begin_topic(struct absence *absence, const struct subscription_class *class,
