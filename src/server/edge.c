@@ -127,13 +127,21 @@ static struct local_port *local_port_of(void *ctx, struct slice address)
 
 static int64_t idle_ms(const struct edge *e) { return (int64_t)e->config->netty.idle_seconds * MS_OF_S; }
 
+static err_t resolve_proxy_port(const struct edge *e, int32_t port, struct addr *out)
+{
+    const char *own = e->config->edge.proxy_address;
+    bool has_own = own && *own;
+    err_t error = network_resolve(slice_text(has_own ? own : e->config->netty.bind_address), (uint16_t)port, out);
+    return err_in(error, has_own ? "proxyBindAddress" : "bindAddress");
+}
+
 static err_t open_front(struct edge *e, int32_t port, void (*take)(void *ctx, struct stream *s, const struct addr *remote), void *ctx)
 {
     struct front_options o = {.loop = e->loop, .grpc = e->grpc, .take = take, .take_ctx = ctx, .tls_mode = (enum tls_mode)e->config->netty.tls};
     o.tls = certificate_tls(e->tls.certificate);
     o.security = &e->config->security;
-    err_t error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)port, &o.at);
-    return error ? err_in(error, "bindAddress") : front_new(&o, &e->front);
+    err_t error = resolve_proxy_port(e, port, &o.at);
+    return error ? error : front_new(&o, &e->front);
 }
 
 static void take_for_both(void *ctx, struct stream *s, const struct addr *remote) { rpc_relay_take(ctx, s, remote); }
@@ -192,8 +200,8 @@ static err_t start_connection_loops(struct edge *e, const struct grpc_options *g
     };
     e->grpc = grpc_server_new(e->loop, e->services, e->service_count, grpc);
     uint16_t port = (uint16_t)(keys->one_port ? keys->one_port : keys->grpc_port);
-    err_t error = network_resolve(slice_text(e->config->netty.bind_address), port, &o.at);
-    return error ? err_in(error, "bindAddress") : connection_loops_new(&o, &e->connection_loops);
+    err_t error = resolve_proxy_port(e, port, &o.at);
+    return error ? error : connection_loops_new(&o, &e->connection_loops);
 }
 
 static err_t start_grpc(struct edge *e)
@@ -213,8 +221,8 @@ static err_t start_grpc(struct edge *e)
     e->loop_count = choose_loop_count(e);
     if (e->loop_count > 1) return start_connection_loops(e, &o);
     if (e->config->edge.one_port) return start_one_port(e, &o);
-    err_t error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)e->config->edge.grpc_port, &at);
-    if (error) return err_in(error, "bindAddress");
+    err_t error = resolve_proxy_port(e, e->config->edge.grpc_port, &at);
+    if (error) return error;
     return grpc_listen(e->loop, &at, e->services, e->service_count, &o, &e->grpc);
 }
 

@@ -33,9 +33,10 @@ PACKAGES = (
     "openssh-server openssh-client sudo adduser procps ca-certificates curl tzdata "
     "libuv1 libnghttp2-14 libmimalloc2.0 libwslay1 libyaml-0-2 libisal2 libdeflate0"
 )
-# etcd is only downloaded, so that `apt-get install` works on a host.
+# These are only downloaded, so that `apt-get install` works on a host.
 PREPARE = """
-apt-get -qq --no-install-recommends --download-only install etcd-server etcd-client
+apt-get -qq --no-install-recommends --download-only install etcd-server etcd-client \
+    haproxy keepalived
 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
 cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
 echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" > /root/.ssh/known_hosts

@@ -104,6 +104,8 @@ static void check_process(struct launch *l, const struct config *c)
     struct client_limits limits;
     struct pusher_target target;
     findings_error(f, check_listen_host("bindAddress", c->netty.bind_address));
+    if (c->edge.proxy_address && *c->edge.proxy_address)
+        findings_error(f, check_listen_host("proxyBindAddress", c->edge.proxy_address));
     findings_error(f, client_limits_choose(c, machine_memory_bytes(), INT32_MAX, &limits));
     if (c->metrics.exporter == METRICS_PROM && c->metrics.host)
         findings_error(f, check_listen_host("metricsPromExporterHost", c->metrics.host));
