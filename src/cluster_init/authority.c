@@ -1,7 +1,5 @@
 #include "cluster_init/authority.h"
 
-#include "cluster_init/plan.h"
-
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
@@ -90,12 +88,29 @@ static bool describe_authority(X509 *certificate, EVP_PKEY *key, const char *nam
            extend(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign");
 }
 
-/* The subject has no common name: etcd takes that for a user, and its JSON gateway refuses it. */
-static bool describe_host(X509 *certificate, EVP_PKEY *key, const char *host, X509 *issuer)
+static const char *name_type(const char *name)
 {
-    char names[PLAN_HOST_BYTES + 64];
-    snprintf(names, sizeof names, "%s:%s,DNS:localhost,IP:127.0.0.1",
-             host_is_address(host) ? "IP" : "DNS", host);
+    return host_is_address(name) ? "IP" : "DNS";
+}
+
+static bool add_names(X509 *certificate, X509 *issuer, const char *host,
+                      const struct host_list *addresses)
+{
+    struct buf names = BUF_EMPTY;
+    buf_printf(&names, "%s:%s,DNS:localhost,IP:127.0.0.1", name_type(host), host);
+    for (size_t i = 0; i < addresses->count; i++) {
+        buf_printf(&names, ",%s:%s", name_type(addresses->names[i]), addresses->names[i]);
+    }
+    buf_put_u8(&names, 0);
+    bool ok = extend(certificate, issuer, NID_subject_alt_name, (const char *)names.p);
+    buf_done(&names);
+    return ok;
+}
+
+/* The subject has no common name: etcd takes that for a user, and its JSON gateway refuses it. */
+static bool describe_host(X509 *certificate, EVP_PKEY *key, const char *host,
+                          const struct host_list *addresses, X509 *issuer)
+{
     return issuer && describe_key(certificate, key, AUTHORITY_HOST_DAYS) &&
            add_subject(certificate, "OU", host) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) &&
@@ -103,10 +118,11 @@ static bool describe_host(X509 *certificate, EVP_PKEY *key, const char *host, X5
            extend(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
            extend(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
            extend(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
-           extend(certificate, issuer, NID_subject_alt_name, names);
+           add_names(certificate, issuer, host, addresses);
 }
 
-err_t authority_issue(const struct key_pair *authority, const char *name, struct key_pair *pair)
+err_t authority_issue(const struct key_pair *authority, const char *name,
+                      const struct host_list *addresses, struct key_pair *pair)
 {
     if (!pair->key.n && !generate_key(&pair->key))
         return err_new(ERR_CONFIG, "OpenSSL cannot generate a P-256 key");
@@ -115,7 +131,7 @@ err_t authority_issue(const struct key_pair *authority, const char *name, struct
     BIO *text = BIO_new(BIO_s_mem());
     bool ok = key && signer && certificate && text;
     ok = ok && (pair == authority ? describe_authority(certificate, key, name)
-                                  : describe_host(certificate, key, name, issuer));
+                                  : describe_host(certificate, key, name, addresses, issuer));
     ok =
         ok && X509_sign(certificate, signer, EVP_sha256()) && PEM_write_bio_X509(text, certificate);
     ok = take_text(text, ok, &pair->certificate);
@@ -124,6 +140,19 @@ err_t authority_issue(const struct key_pair *authority, const char *name, struct
     EVP_PKEY_free(signer);
     EVP_PKEY_free(key);
     return ok ? NULL : err_new(ERR_CONFIG, "no certificate can be made for this key");
+}
+
+bool key_pair_lacks_name(const struct key_pair *pair, const struct host_list *names)
+{
+    X509 *certificate = read_certificate(pair);
+    bool lacks = false;
+    for (size_t i = 0; certificate && i < names->count; i++) {
+        const char *name = names->names[i];
+        lacks |= host_is_address(name) ? X509_check_ip_asc(certificate, name, 0) != 1
+                                       : X509_check_host(certificate, name, 0, 0, NULL) != 1;
+    }
+    X509_free(certificate);
+    return lacks;
 }
 
 err_t key_pair_check(const struct key_pair *pair, const struct key_pair *authority, int *out_days)

@@ -12,14 +12,17 @@ static const char help[] =
     "installs Skylark and etcd with TLS and logins, and a profile for the admin. A host\n"
     "is a name or an IPv4 address. The command contacts no host. A later run needs no\n"
     "host list, and keeps all passwords and keys.\n\n"
-    "      --out DIR       The cluster's directory (default: ./skylark-cluster).\n"
-    "      --take-in HOST  Start with the data of the single server on this host.\n"
-    "      --add HOST      Add a host to the cluster.\n"
-    "      --replace HOST  With --add: the new host replaces this one.\n"
-    "      --renew         Renew the hosts' certificates.\n"
-    "  -h, --help          Print this help.\n\n"
+    "      --out DIR              The cluster's directory (default: ./skylark-cluster).\n"
+    "      --address NAME         A name or IPv4 address that leads to any working host,\n"
+    "                             such as a balancer's. Repeatable; routes name the first.\n"
+    "      --remove-address NAME  Take such an address away.\n"
+    "      --take-in HOST         Start with the data of the single server on this host.\n"
+    "      --add HOST             Add a host to the cluster.\n"
+    "      --replace HOST         With --add: the new host replaces this one.\n"
+    "      --renew                Renew the hosts' certificates.\n"
+    "  -h, --help                 Print this help.\n\n"
     "Examples:\n"
-    "  skylark cluster init mq1 mq2 mq3\n"
+    "  skylark cluster init mq1 mq2 mq3 --address 192.0.2.10\n"
     "  skylark cluster init mq1 mq2 mq3 --take-in mq1\n"
     "  skylark cluster init --add mq4 --replace mq2\n\n"
     "For a running cluster, see 'skylark admin --help'.";
@@ -37,6 +40,8 @@ static err_t take_option(struct plan_request *request, int option, const char *w
     case 't': return take_single_host(&request->source, "--take-in");
     case 'a': return take_single_host(&request->add, "--add");
     case 'r': return take_single_host(&request->replace, "--replace");
+    case 'A': return host_list_add(&request->addresses, slice_text(optarg));
+    case 'R': return host_list_add(&request->removed_addresses, slice_text(optarg));
     case 'n': request->renew = true; return NULL;
     case 'o':
         request->directory = optarg;
@@ -49,9 +54,10 @@ static err_t take_option(struct plan_request *request, int option, const char *w
 static err_t parse(struct plan_request *request, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"out", required_argument, NULL, 'o'}, {"take-in", required_argument, NULL, 't'},
-        {"add", required_argument, NULL, 'a'}, {"replace", required_argument, NULL, 'r'},
-        {"renew", no_argument, NULL, 'n'},     {0},
+        {"out", required_argument, NULL, 'o'},     {"take-in", required_argument, NULL, 't'},
+        {"add", required_argument, NULL, 'a'},     {"replace", required_argument, NULL, 'r'},
+        {"address", required_argument, NULL, 'A'}, {"remove-address", required_argument, NULL, 'R'},
+        {"renew", no_argument, NULL, 'n'},         {0},
     };
     err_t e = NULL;
     while (!e && optind < argc) {

@@ -55,8 +55,11 @@ static err_t provide_pair(struct cluster_directory *d, const char *owner, bool r
     err_t e = load(key, &pair->key);
     if (!e) e = load(certificate, &pair->certificate);
     if (e) return e;
-    if (renew || (is_host && !(pair->key.n && pair->certificate.n)))
-        e = authority_issue(authority, is_host ? owner : d->plan.tokens[PLAN_ID], pair);
+    bool is_complete =
+        pair->key.n && pair->certificate.n && !key_pair_lacks_name(pair, &d->plan.addresses);
+    if (renew || (is_host && !is_complete))
+        e = authority_issue(authority, is_host ? owner : d->plan.tokens[PLAN_ID],
+                            &d->plan.addresses, pair);
     if (!e) e = key_pair_check(pair, authority, &days);
     if (e) return err_in(e, "%s", key.text);
     if (days < d->days_left) d->days_left = days;
@@ -73,6 +76,16 @@ static bool skip(const char **text, const char *prefix)
     return true;
 }
 
+/* A gRPC route needs no setting, because it repeats the address that the client has dialled. */
+static void render_address_settings(const struct plan *plan, const char *host, struct buf *out)
+{
+    buf_printf(out, "consoleAllowedHosts=%s", host);
+    if (!plan->addresses.count) return;
+    buf_put_u8(out, ',');
+    host_list_join(&plan->addresses, "", ',', out);
+    buf_printf(out, "\nremotingAccessAddr=%s", plan->addresses.names[0]);
+}
+
 /* Other names between @ signs stay, for the install script to replace. */
 static void render(const char *text, const struct plan *plan, const char *host, struct buf *out)
 {
@@ -81,6 +94,10 @@ static void render(const char *text, const struct plan *plan, const char *host, 
             buf_put_text(out, host);
         else if (skip(&text, "@HOSTS@"))
             host_list_join(&plan->hosts, "", ' ', out);
+        else if (skip(&text, "@ADDRESSES@"))
+            host_list_join(&plan->addresses, "", ' ', out);
+        else if (skip(&text, "@ADDRESS_SETTINGS@"))
+            render_address_settings(plan, host, out);
         else if (skip(&text, "@CONSISTENCY@\n"))
             buf_put_text(out, plan->has_default_mode ? "" : "subscriptionConsistency=isolate\n");
         else if (skip(&text, "@NAME_SERVERS@"))
@@ -251,6 +268,6 @@ err_t cluster_directory_write(struct cluster_directory *directory,
     err_t e = find_directory(directory, request);
     if (!e) e = private_directory_lock(directory->path);
     if (!e) e = make_plan(directory, request);
-    if (!e) e = write_files(directory, request->renew);
+    if (!e) e = write_files(directory, request->renew || request->removed_addresses.count);
     return e;
 }

@@ -24,6 +24,29 @@ static void print_summary(const struct cluster_directory *d)
         puts("A certificate HAS EXPIRED, or expires today. Run this command with --renew.");
 }
 
+/* Returns the first shared IPv4 address, or NULL. */
+static const char *find_shared_ip(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->addresses.count; i++) {
+        if (host_is_address(plan->addresses.names[i])) return plan->addresses.names[i];
+    }
+    return NULL;
+}
+
+static void print_balancers(const struct plan *plan)
+{
+    const char *ip = find_shared_ip(plan);
+    printf("\nRoutes name %s, so it must lead to a working host. There are two ways:\n"
+           "- Add --balancer to each install. The hosts then run HAProxy and keepalived (packages\n"
+           "  haproxy and keepalived), and one of them holds %s.\n",
+           plan->addresses.names[0],
+           ip ? ip : "an IPv4 address, which you must add with --address");
+    puts("- Or first set up a balancer, such as your cloud's. It passes TCP ports 8080, 8081 and "
+         "8082\n"
+         "  on, without ending TLS, to each host that answers 200 at "
+         "http://HOST:5557/readyz/proxy.");
+}
+
 /* A new host comes first, so that the others can restart. A single server comes last, so that it
  * serves until etcd is ready. */
 static void print_installs(const struct plan *plan, const struct plan_request *request)
@@ -40,6 +63,7 @@ static void print_installs(const struct plan *plan, const struct plan_request *r
     }
     if (request->add.count)
         puts("\nKeep this order, and let each command finish: the servers restart.");
+    if (plan->addresses.count) print_balancers(plan);
     if (request->source.count)
         printf("\nBack up the store of %s first. After its install, clients need TLS and a user.\n"
                "If its settings name files, such as backupKeyFile, copy them to all hosts first.\n",
@@ -77,7 +101,18 @@ static void print_user_example(void)
          "Pub,Sub");
 }
 
-static void print_addresses(const struct plan *plan)
+static void print_shared_address(const struct plan *plan)
+{
+    const char *address = plan->addresses.names[0], *ip = find_shared_ip(plan);
+    printf("\nClients need TLS, and can trust " ADMIN_DIRECTORY
+           "/ca.crt. Give them these addresses:\n"
+           "- gRPC endpoints: %s:8081\n- Remoting name server address: %s:8080\n",
+           address, address);
+    if (!host_is_address(address))
+        printf("Go's remoting client takes no name, so give it %s:8080.\n", ip ? ip : "IP_ADDRESS");
+}
+
+static void print_host_addresses(const struct plan *plan)
 {
     struct buf text = BUF_EMPTY;
     buf_put_text(&text, "\nClients need TLS, and can trust " ADMIN_DIRECTORY "/ca.crt. "
@@ -89,10 +124,18 @@ static void print_addresses(const struct plan *plan)
     printf("%.*s\n", SLICE_ARG(buf_slice(&text)));
     buf_done(&text);
     puts("With Java, list IP addresses for gRPC, and call setPollNameServerInterval(1000) for "
-         "remoting.");
+         "remoting.\nPython and Node.js take only one address; --address gives the cluster one.");
+}
+
+static void print_addresses(const struct plan *plan)
+{
+    if (plan->addresses.count)
+        print_shared_address(plan);
+    else
+        print_host_addresses(plan);
     printf("The console is at https://%s:8082/; its login is in " ADMIN_DIRECTORY
            "/credentials.yml.\n",
-           plan->hosts.names[0]);
+           plan->addresses.count ? plan->addresses.names[0] : plan->hosts.names[0]);
     puts("Open ports 2479, 2480 and 10912 between the hosts; 8080 and 8081 also to clients;\n"
          "8082, 9876, 10911 and 5557 (metrics) also to admins.");
 }

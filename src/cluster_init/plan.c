@@ -104,6 +104,33 @@ static err_t check_count(size_t count)
                    count < PLAN_MIN_HOSTS ? ": a majority must remain when one fails" : "");
 }
 
+static err_t change_addresses(struct plan *plan, const struct plan_request *request)
+{
+    for (size_t i = 0; i < request->removed_addresses.count; i++) {
+        const char *address = request->removed_addresses.names[i];
+        if (!host_list_has(&plan->addresses, address))
+            return err_new(ERR_USAGE, "%s is not a shared address of this cluster", address);
+        remove_host(&plan->addresses, address);
+        plan->revision++;
+    }
+    for (size_t i = 0; i < request->addresses.count; i++) {
+        const char *address = request->addresses.names[i];
+        if (host_list_has(&plan->addresses, address)) continue;
+        if (plan->addresses.count >= PLAN_MAX_ADDRESSES)
+            return err_new(ERR_USAGE, "a cluster has at most %d shared addresses",
+                           PLAN_MAX_ADDRESSES);
+        err_t e = host_list_add(&plan->addresses, slice_text(address));
+        if (e) return e;
+        plan->revision++;
+    }
+    for (size_t i = 0; i < plan->addresses.count; i++) {
+        if (host_list_has(&plan->hosts, plan->addresses.names[i]))
+            return err_new(ERR_USAGE, "%s cannot be both a host and a shared address",
+                           plan->addresses.names[i]);
+    }
+    return NULL;
+}
+
 err_t plan_create(struct plan *plan, const struct plan_request *request)
 {
     if (request->renew || request->add.count)
@@ -124,7 +151,7 @@ err_t plan_create(struct plan *plan, const struct plan_request *request)
             return err_new(ERR_IO, "the kernel gives no random bytes");
         hex_encode(slice_of(bytes, sizeof bytes), HEX_LOWER, plan->tokens[i]);
     }
-    return NULL;
+    return change_addresses(plan, request);
 }
 
 /* The command line may list the hosts from before its own change, or those after it. */
@@ -184,6 +211,7 @@ err_t plan_update(struct plan *plan, const struct plan_request *request)
         plan->revision++;
         e = host_list_add(&plan->hosts, slice_text(added));
     }
+    if (!e) e = change_addresses(plan, request);
     plan->revision += request->renew;
     return e ? e : check_count(plan->hosts.count);
 }
@@ -203,6 +231,7 @@ void plan_encode(const struct plan *plan, struct buf *out)
     encode_hosts("founder", &plan->founders, out);
     encode_hosts("retired", &plan->retired, out);
     encode_hosts("source", &plan->source, out);
+    encode_hosts("address", &plan->addresses, out);
     for (size_t i = 0; i < PLAN_TOKENS; i++) {
         buf_printf(out, "%s=%s\n", token_keys[i], plan->tokens[i]);
     }
@@ -227,6 +256,7 @@ static err_t decode_entry(void *ctx, struct slice key, struct slice value, int l
     if (slice_eq(key, SLICE("founder"))) return host_list_add(&plan->founders, value);
     if (slice_eq(key, SLICE("retired"))) return host_list_add(&plan->retired, value);
     if (slice_eq(key, SLICE("source"))) return host_list_add(&plan->source, value);
+    if (slice_eq(key, SLICE("address"))) return host_list_add(&plan->addresses, value);
     if (slice_eq(key, SLICE("consistency")) && slice_eq(value, SLICE("default"))) {
         plan->has_default_mode = true;
         return NULL;

@@ -8,6 +8,7 @@ enum {
     PLAN_MIN_HOSTS = 3,
     PLAN_MAX_HOSTS = 7,
     PLAN_MAX_RETIRED = 64,
+    PLAN_MAX_ADDRESSES = 8,
     PLAN_HOST_BYTES = 254,
     PLAN_TOKEN_BYTES = 33,
 };
@@ -24,7 +25,8 @@ struct plan {
     struct host_list hosts;
     struct host_list founders; /* These were etcd's first members. */
     struct host_list retired;
-    struct host_list source; /* This is the host whose data is taken in, if there is one. */
+    struct host_list source;    /* This is the host whose data is taken in, if there is one. */
+    struct host_list addresses; /* These lead to any host. Routes name the first. */
     char tokens[PLAN_TOKENS][PLAN_TOKEN_BYTES];
     bool has_default_mode; /* The clusters of version 0.4.0 have mode isolate, and keep it. */
     int32_t revision;      /* With this, a host recognizes an outdated copy of its directory. */
@@ -32,7 +34,7 @@ struct plan {
 
 /* What the command line asks for. */
 struct plan_request {
-    struct host_list hosts, add, replace, source;
+    struct host_list hosts, add, replace, source, addresses, removed_addresses;
     const char *directory;
     bool renew;
 };

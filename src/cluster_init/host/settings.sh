@@ -42,7 +42,7 @@ read_files() {
 compose_configuration() {
     read_files "$conf" | sed "/^$block_start/,\$d" | properties disable "$cluster_keys"
     echo "$block_start"
-    read_files "$1/group.conf" "$here/skylark.conf"
+    read_files "$1/group.conf" "$here/skylark.conf" "$etc/balancer.conf"
     echo "$block_end"
     read_files "$conf" | sed "1,/^$block_end/d"
 }
