@@ -1,6 +1,7 @@
 #include "proxy/routing/announcer.h"
 
 #include "account_sync/account_sync.h"
+#include "base/backoff.h"
 #include "base/version.h"
 #include "codec/body/body_members.h"
 #include "codec/remoting/requests.h"
@@ -10,7 +11,13 @@
 
 #include <stdlib.h>
 
-enum { PERIOD_MS = 10000, RETRY_MS = 1000, REFUSED_PERIOD_MS = 60000, TIMEOUT_MS = 3000 };
+enum {
+    PERIOD_MS = 10000,
+    RETRY_MS = 1000,
+    FIRST_RETRY_MS = 250,
+    REFUSED_PERIOD_MS = 60000,
+    TIMEOUT_MS = 3000
+};
 enum { TEXT_MAX = 300 };
 
 /* One name server. */
@@ -19,6 +26,7 @@ struct target {
     struct rpc_peer *peer;
     uint64_t refused_conn_id; /* A Java or older name server is rarely asked again. */
     int64_t refused_ms;
+    int64_t retry_ms; /* The pause after the last failure; 0 after a success. */
     bool has_problem; /* The last announcement named one. */
     struct timer next;
 };
@@ -34,11 +42,18 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct target *target = ctx;
     struct tasks *tasks = target->announcer->proxy->tasks;
-    if (!e && reply->frame->code != RESPONSE_SUCCESS) {
+    if (!e && reply->frame->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED) {
         target->refused_conn_id = rpc_peer_conn_id(target->peer);
         target->refused_ms = tasks_mono_ms(tasks);
     }
-    timer_start(tasks, &target->next, e || target->has_problem ? RETRY_MS : PERIOD_MS);
+    /* A name server that has just started refuses everyone until it has the users. */
+    bool is_denied = !e && reply->frame->code == RESPONSE_NO_PERMISSION;
+    int64_t longest_ms = is_denied ? REFUSED_PERIOD_MS : RETRY_MS;
+    bool has_failed = e || reply->frame->code != RESPONSE_SUCCESS;
+    target->retry_ms =
+        has_failed ? backoff_next_ms(target->retry_ms, FIRST_RETRY_MS, longest_ms) : 0;
+    int64_t period_ms = target->has_problem ? RETRY_MS : PERIOD_MS;
+    timer_start(tasks, &target->next, target->retry_ms ?: period_ms);
     err_drop(e, "lookups report a name server that does not answer");
 }
 
@@ -107,6 +122,16 @@ struct announcer *announcer_new(struct proxy *proxy, const char *name, const cha
         timer_start(proxy->tasks, &target->next, 0);
     }
     return announcer;
+}
+
+void announcer_note_closed(struct announcer *announcer)
+{
+    for (size_t i = 0; announcer && i < announcer->count; i++) {
+        struct target *target = &announcer->targets[i];
+        if (!target->next.armed || rpc_peer_conn_id(target->peer)) continue;
+        target->retry_ms = 0;
+        timer_start(announcer->proxy->tasks, &target->next, FIRST_RETRY_MS);
+    }
 }
 
 void announcer_leave(struct announcer *announcer)

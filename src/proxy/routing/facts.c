@@ -5,6 +5,7 @@
 #include "codec/remoting/requests.h"
 #include "proxy/access/creator.h"
 #include "proxy/access/inner.h"
+#include "proxy/routing/announcer.h"
 
 #include <stdlib.h>
 
@@ -70,9 +71,15 @@ static void fact_free(void *value)
     free(f);
 }
 
+static void on_name_server_closed(void *proxy, struct rpc_conn *conn)
+{
+    (void)conn;
+    announcer_note_closed(((struct proxy *)proxy)->announcer);
+}
+
 static struct rpc_peer *open_name_server(void *ctx, struct slice address, const struct rpc_options *options)
 {
-    struct rpc_service service = {.handle = proxy_answer_name_server, .ctx = ctx};
+    struct rpc_service service = {.handle = proxy_answer_name_server, .closed = on_name_server_closed, .ctx = ctx};
     return brokers_connect(ctx, address, &service, *options);
 }
 
