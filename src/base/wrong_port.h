@@ -6,6 +6,8 @@
 
 /* Starts the reason of such a refusal. */
 #define WRONG_PORT "wrong port: "
+/* Starts the reason with which the remoting port of a proxy refuses an admin request. */
+#define NOT_RELAYED "the proxy does not relay "
 /* A format that takes the result of wrong_port_guess(). */
 #define WRONG_PORT_FORMAT(served)                                                                  \
     WRONG_PORT "the peer seems to speak %s, but this port serves " served

@@ -314,10 +314,21 @@ static void start_lookup(struct name_servers *servers, struct rpc_request reques
 void name_servers_find_route(struct name_servers *servers, struct slice topic, int64_t timeout_ms,
                              cluster_view_fn *done, void *ctx)
 {
+    name_servers_find_route_for(servers, topic, LANGUAGE_OTHER, timeout_ms, done, ctx);
+}
+
+void name_servers_find_route_for(struct name_servers *servers, struct slice topic,
+                                 enum language language, int64_t timeout_ms, cluster_view_fn *done,
+                                 void *ctx)
+{
+    static const struct frame of_stock_client = {FRAME_JSON, .language = LANGUAGE_JAVA,
+                                                 .version = RPC_VERSION};
     struct route_header header = {.topic = topic, .accept_standard_json_only = true};
     header_set(&header, route, accept_standard_json_only);
     struct rpc_request request = {REQUEST_GET_ROUTEINFO_BY_TOPIC, &route_kind, &header,
                                   .timeout_ms = timeout_ms};
+    if (language != LANGUAGE_OTHER && slice_starts(topic, SLICE("%RETRY%")))
+        request.original = &of_stock_client;
     start_lookup(servers, request, done, ctx);
 }
 

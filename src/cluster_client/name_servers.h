@@ -41,6 +41,11 @@ typedef void cluster_view_fn(void *ctx, err_t e, const struct cluster_view *view
 /* Looks up a topic's route. The error is TOPIC_NOT_FOUND if no name server that answers has one. */
 void name_servers_find_route(struct name_servers *servers, struct slice topic, int64_t timeout_ms,
                              cluster_view_fn *done, void *ctx);
+/* The same on behalf of a client with this language. A stock consumer may get the route that its
+ * retry topic is going to have. */
+void name_servers_find_route_for(struct name_servers *servers, struct slice topic,
+                                 enum language language, int64_t timeout_ms, cluster_view_fn *done,
+                                 void *ctx);
 /* Lists the broker groups of all cluster names. */
 void name_servers_list_brokers(struct name_servers *servers, int64_t timeout_ms,
                                cluster_view_fn *done, void *ctx);

@@ -2,6 +2,7 @@ room(proxy
   SOURCES
     checks.c
     detour.c
+    merge_replies.c
     proxy.c
     remoting.c
     request.c
@@ -43,6 +44,7 @@ room(proxy
     routing/access_address.c
     routing/announcer.c
     routing/brokers.c
+    routing/client_routes.c
     routing/facts.c
     routing/group.c
     routing/query_assignment.c

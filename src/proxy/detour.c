@@ -60,8 +60,9 @@ static void probe_follower(struct detour *detour, const struct route_broker *gro
     if (is_silent(probe, now_ms)) probe_close(probe);
     for (size_t i = 0; !probe->peer && i < group->addresses.count; i++) {
         size_t at = detour->next_follower++ % group->addresses.count;
-        if (group->addresses.items[at].id)
-            probe_open(detour, probe, group->addresses.items[at].text);
+        struct id_text replica = group->addresses.items[at];
+        if (replica.id && !detour->is_local(detour->ctx, replica.text))
+            probe_open(detour, probe, replica.text);
     }
     if (probe->peer) probe_send(probe, FRAME_FLAG_FORWARDED, now_ms);
 }
@@ -87,6 +88,11 @@ bool detour_reaches_leader(struct detour *detour, int64_t now_ms)
     if (!detour->leader.peer) return false;
     probe_send(&detour->leader, 0, now_ms);
     return !detour->leader.has_failed && !is_silent(&detour->leader, now_ms);
+}
+
+bool detour_is_needless(const struct detour *detour, int64_t now_ms)
+{
+    return detour->leader.peer && !detour->leader.is_unanswered && now_ms >= detour->until_ms;
 }
 
 void detour_done(struct detour *detour)

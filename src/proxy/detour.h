@@ -17,9 +17,10 @@ struct detour_probe {
     bool forwards; /* by its last reply */
 };
 
-/* Its owner sets `open` and `ctx`, and zeroes the rest. It must not move. */
+/* Its owner sets the first three fields, and zeroes the rest. It must not move. */
 struct detour {
     struct rpc_peer *(*open)(void *ctx, struct slice address);
+    bool (*is_local)(void *ctx, struct slice address); /* It has the same broken link. */
     void *ctx;
     struct detour_probe leader, follower;
     size_t next_follower;
@@ -34,6 +35,9 @@ struct slice detour_choose(struct detour *detour, const struct route_broker *gro
 /* For a group that the name servers list without its leader: probes the last one, and returns
  * whether that still answers. */
 bool detour_reaches_leader(struct detour *detour, int64_t now_ms);
+
+/* Returns whether the leader has answered its last probe, and no follower is in use. */
+bool detour_is_needless(const struct detour *detour, int64_t now_ms);
 
 /* Closes its connections. It can be used again. */
 void detour_done(struct detour *detour);

@@ -54,6 +54,34 @@ void proxy_leave(struct proxy *p);
 /* After its server is closed. NULL is fine. */
 void proxy_free(struct proxy *p);
 
+/* --- a proxy that is cut off from its cluster (isolation/verdict.h has the rule) --- */
+
+#define PROXY_CUT_OFF_TEXT "this proxy is cut off: most name servers and replicas do not answer it"
+
+enum proxy_admission {
+    PROXY_SERVES,
+    PROXY_REFUSES,  /* Both ports must be closed. */
+    PROXY_EXPLAINS, /* Only the remoting port is open, to tell clients the reason. */
+};
+
+struct isolation_monitor;
+
+struct isolation_options {
+    bool has_own_replica; /* This process runs a replica of a group that elects its leader. */
+    /* Runs four times a second until proxy_leave(). It opens or closes the ports, and calls
+     * proxy_remoting_admit(). The monitor closes the gRPC connections itself. */
+    void (*admit)(void *ctx, enum proxy_admission admission);
+    void *ctx;
+};
+
+struct isolation_monitor *isolation_monitor_new(struct proxy *proxy,
+                                                const struct isolation_options *options);
+bool isolation_monitor_is_cut_off(const struct isolation_monitor *monitor);
+/* Returns true until a broker is listed, for at most 5 s. */
+bool isolation_monitor_is_starting(const struct isolation_monitor *monitor);
+/* Must follow proxy_free() in the same turn, which ends its requests. Accepts NULL. */
+void isolation_monitor_free(struct isolation_monitor *monitor);
+
 /* --- clients of the remoting protocol, behind one port (docs/internals/protocol/grpc.md 13) --- */
 
 struct local_port;
@@ -82,10 +110,12 @@ struct proxy_remoting_options {
 err_t proxy_remoting_new(const struct proxy_remoting_options *options, struct proxy_remoting **out) MUST_CHECK;
 /* Takes the stream of a client. */
 void proxy_remoting_take(struct proxy_remoting *m, struct stream *s, const struct addr *remote);
-/* NULL is fine. */
+/* Unless the proxy serves, this fails all requests with the reason, and disconnects all clients. */
+void proxy_remoting_admit(struct proxy_remoting *m, enum proxy_admission admission);
 /* As rpc_relay_quiesce() and rpc_relay_settle(). */
 void proxy_remoting_quiesce(struct proxy_remoting *m);
 bool proxy_remoting_settle(struct proxy_remoting *m);
+/* NULL is fine. */
 void proxy_remoting_free(struct proxy_remoting *m);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "auth/guard.h"
 #include "base/log.h"
+#include "base/wrong_port.h"
 #include "cluster_client/name_servers.h"
 #include "codec/body/body_queue.h"
 #include "codec/body/body_route.h"
@@ -11,17 +12,20 @@
 #include "proxy/access/inner.h"
 #include "proxy/access/user_limits.h"
 #include "proxy/detour.h"
+#include "proxy/merge_replies.h"
 #include "proxy/routing/access_address.h"
+#include "proxy/routing/client_routes.h"
 #include "proxy/routing/zone.h"
 #include "refusals/refusals.h"
 #include "rpc/relay.h"
 #include "rpc/reply_parts.h"
 #include "rpc/unknown_request.h"
+#include "rpc/watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { NAMESRV = 0, REFRESH_MS = 30000, ASK_MS = 3000, NAMESRVS_MAX = 16 };
+enum { REFRESH_MS = 30000, ASK_MS = 3000 };
 /* The relay cannot tell a frozen master from an idle one, so masters with replicas are polled. */
 enum { REPLICATED_REFRESH_MS = 300 };
 
@@ -39,10 +43,12 @@ struct proxy_remoting {
     struct rpc_relay *relay;
     struct guard *guard;               /* the proxy's; NULL: nothing is checked */
     struct name_servers name_servers;
-    size_t namesrv_next;               /* counts the clients whose route requests are relayed */
+    struct client_routes routes;
     struct broker_place brokers[RELAY_SERVERS_MAX - 1];   /* server 1 and on */
     size_t broker_count;
     struct timer refresh;
+    struct timer disconnect;
+    bool is_cut_off;
     bool is_asking;
     bool is_refresh_near;              /* the timer was set to the short interval */
     bool has_replicas;                 /* a group with several brokers was seen */
@@ -75,6 +81,7 @@ static bool checks_alike(const struct proxy_remoting *m, struct slice address)
 }
 
 static struct rpc_peer *open_probe(void *ctx, struct slice address);
+static bool is_local(void *ctx, struct slice address);
 
 /* Returns whether the group lacks its master only because that cannot register. */
 static bool learn(struct proxy_remoting *m, const struct route_broker *b)
@@ -95,7 +102,7 @@ static bool learn(struct proxy_remoting *m, const struct route_broker *b)
     }
     struct broker_place *place = &m->brokers[known ? known - 1 : m->broker_count++];
     if (place->is_used) address = detour_choose(&place->detour, b, address, now_ms);
-    if (!known) *place = (struct broker_place){must_dup(b->name), .detour = {open_probe, m}};
+    if (!known) *place = (struct broker_place){must_dup(b->name), .detour = {open_probe, is_local, m}};
     else if (!slice_eq(slice_text(place->address), address))
         rpc_relay_server_moved(m->relay, known);
     place->checks_alike = (!known || place->checks_alike) && checks_alike(m, address);
@@ -185,6 +192,25 @@ static void choose_all(const struct proxy_remoting *m, struct relay_choice *out)
                "the proxy has not discovered any broker yet; retry later%.*s", SLICE(""));
 }
 
+/* A group that is no longer listed may be retired, and would fail every such query. */
+static void choose_each_listed(const struct proxy_remoting *m, struct relay_choice *out)
+{
+    choose_all(m, out);
+    while (out->count > 1 && !m->brokers[out->servers[out->count - 1] - 1].is_listed) out->count--;
+    out->merges = out->count > 1;
+}
+
+static void refuse_admin_request(const struct frame *f, struct relay_choice *out)
+{
+    char number[16], source[ADDR_TEXT_MAX];
+    const char *name = request_name(f->code, number);
+    log_often("proxy.not_relayed request=%s remote=%s text=\"this client needs the ports of the name servers and brokers\"",
+              name, addr_format(&out->origin->source, source));
+    out->code = RESPONSE_REQUEST_CODE_NOT_SUPPORTED;
+    snprintf(out->remark, sizeof out->remark, NOT_RELAYED "%s (request code %d); send it directly to a broker or name server",
+             name, f->code);
+}
+
 /* Of this proxy itself: there is no other port for it. */
 static void configure(const struct proxy_remoting *m, const struct frame *f, struct slice body, struct relay_choice *out)
 {
@@ -216,15 +242,12 @@ static void choose_servers(struct proxy_remoting *m, const struct frame *f, stru
 {
     struct slice name = frame_get(f, is_short(f->code) ? SLICE("n") : SLICE("bname"));
     enum request_proxy way = request_facts(f->code)->proxy;
-    if (f->code == REQUEST_GET_ROUTEINFO_BY_TOPIC) {
-        out->servers[0] = NAMESRV;
-        out->count = 1;
-        out->watch = true;
-    } else if (way == PROXY_DIRECT) {
-        refuse(out, RESPONSE_REQUEST_CODE_NOT_SUPPORTED,
-               "the proxy does not support this request code; send it directly to a broker or name "
-               "server%.*s",
-               SLICE(""));
+    /* Replies in parts cannot be merged. */
+    bool may_merge = way == PROXY_ASK_EACH && !(f->flag & FRAME_FLAG_ACCEPTS_PARTS);
+    if (way == PROXY_DIRECT) {
+        refuse_admin_request(f, out);
+    } else if (may_merge && !name.n) {
+        choose_each_listed(m, out);
     } else if (way == PROXY_TO_ALL) {
         choose_all(m, out);
         out->session = session_of(f->code, body);
@@ -243,7 +266,7 @@ static void choose_servers(struct proxy_remoting *m, const struct frame *f, stru
 /* A request of the session is sent again after a move, perhaps to a broker that checks nothing. */
 static bool is_checked_by_broker(const struct proxy_remoting *m, const struct relay_choice *choice)
 {
-    if (choice->count != 1 || choice->servers[0] == NAMESRV || choice->session) return false;
+    if (choice->count != 1 || choice->session) return false;
     return m->brokers[choice->servers[0] - 1].checks_alike;
 }
 
@@ -272,13 +295,29 @@ static void note_refusal(const struct proxy_remoting *m, const struct frame *f, 
     });
 }
 
+static void find_route(struct proxy_remoting *m, const struct frame *f, struct relay_choice *out)
+{
+    char access[ACCESS_ADDRESS_MAX];
+    const struct config_edge *keys = m->options.keys;
+    bool is_chosen = keys && access_address_choose(slice_text(keys->remoting_host), out->local, &out->origin->source, access);
+    client_routes_find(&m->routes, f, is_chosen ? access : m->options.access, out);
+}
+
 static void choose(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out)
 {
     struct proxy_remoting *m = ctx;
+    if (rarely(m->is_cut_off)) {
+        refuse(out, RESPONSE_SERVICE_NOT_AVAILABLE, "%.*s" PROXY_CUT_OFF_TEXT, SLICE(""));
+        note_refusal(m, f, body, out);
+        timer_start(rpc_tasks(m->options.loop), &m->disconnect, 0);
+        return;
+    }
     bool is_own = is_about_proxy(m, f->code);
-    if (!is_own) choose_servers(m, f, body, out);
+    bool is_route = f->code == REQUEST_GET_ROUTEINFO_BY_TOPIC;
+    if (!is_own && !is_route) choose_servers(m, f, body, out);
     bool is_admitted = admit(m, f, body, out);
     if (is_admitted && is_own) configure(m, f, body, out);
+    if (is_admitted && is_route) find_route(m, f, out);
     if (rarely(out->code)) note_refusal(m, f, body, out);
     if (!is_admitted) return;
     if (m->guard && !out->count) guard_note_outcome(m->guard, &out->principal, out->code);
@@ -326,23 +365,18 @@ static void guard_relay(struct proxy_remoting *m, struct rpc_relay_options *rela
     relay->introduced = on_introduced;
 }
 
-static struct slice namesrv(struct proxy_remoting *m)
-{
-    size_t count = m->name_servers.count < NAMESRVS_MAX ? m->name_servers.count : NAMESRVS_MAX;
-    return name_servers_address(&m->name_servers, m->namesrv_next++ % count);
-}
-
 static struct local_port *place(void *ctx, size_t server, struct slice *out_address)
 {
     struct proxy_remoting *m = ctx;
-    *out_address = server == NAMESRV ? namesrv(m) : slice_text(m->brokers[server - 1].address);
+    *out_address = slice_text(m->brokers[server - 1].address);
     return m->options.local ? m->options.local(m->options.local_ctx, *out_address) : NULL;
 }
 
 /* --- routes: clients are told this port instead of the brokers' --- */
 
-static void change_route(struct proxy_remoting *m, struct topic_route *route, const char *access)
+static void change_route(void *ctx, struct topic_route *route, const char *access)
 {
+    struct proxy_remoting *m = ctx;
     for (size_t i = 0; i < route->brokers.count; i++) {
         struct route_broker *b = &route->brokers.items[i];
         if (learn(m, b) && b->addresses.count) b->addresses.items[0].id = 0;
@@ -350,49 +384,7 @@ static void change_route(struct proxy_remoting *m, struct topic_route *route, co
             loop_resolve_ahead(m->options.loop, b->addresses.items[k].text);
         for (size_t k = 0; k < b->addresses.count; k++) b->addresses.items[k].text = slice_text(access);
     }
-}
-
-/* Clients before 4.9.4 get numbers as keys, newer ones texts. */
-static enum json_style style_of(struct slice body)
-{
-    struct slice mark = SLICE("\"brokerAddrs\":{\"");
-    return memmem(body.p, body.n, mark.p, mark.n) ? JSON_STRICT : JSON_RAW;
-}
-
-static void put_frame(const struct frame *f, struct slice body, struct buf *out)
-{
-    struct frame_head head = {
-        .form = f->form, .code = f->code, .language = f->language, .version = f->version, .opaque = f->opaque, .flag = f->flag, .remark = f->remark,
-    };
-    struct frame_writer w;
-    frame_begin(&w, out, &head);
-    for (size_t i = 0; i < f->count; i++) frame_put(&w, f->fields[i].name, f->fields[i].value);
-    frame_end(&w, body.n);
-    buf_put_slice(out, body);
-}
-
-static void look_at_route(void *ctx, const struct frame *f, const struct addr *local, const struct addr *remote, struct buf *out)
-{
-    struct proxy_remoting *m = ctx;
-    struct arena arena = ARENA_EMPTY;
-    struct buf body = BUF_EMPTY;
-    struct topic_route route = {.brokers = {NULL, 0}};
-    if (f->code != RESPONSE_SUCCESS) return;
-    err_t e = topic_route_decode(f->body, &arena, &route);
-    if (e) {
-        log_warn("proxy.route_unread why=\"%s\"", err_text(e));
-    } else {
-        char access[ACCESS_ADDRESS_MAX];
-        const struct config_edge *keys = m->options.keys;
-        bool is_chosen = keys && access_address_choose(slice_text(keys->remoting_host), local, remote, access);
-        change_route(m, &route, is_chosen ? access : m->options.access);
-        if (m->options.proxy) route_keep_zone(&route, m->options.proxy->options.zone);
-        bean_encode(&topic_route_bean, &route, style_of(f->body), &body);
-        put_frame(f, buf_slice(&body), out);
-    }
-    err_free(e);
-    buf_done(&body);
-    arena_done(&arena);
+    if (m->options.proxy) route_keep_zone(route, m->options.proxy->options.zone);
 }
 
 /* --- life --- */
@@ -415,6 +407,25 @@ static struct rpc_peer *open_probe(void *ctx, struct slice address)
     return peer_to(m, address, &options);
 }
 
+static bool is_local(void *ctx, struct slice address)
+{
+    const struct proxy_remoting *m = ctx;
+    return m->options.local && m->options.local(m->options.local_ctx, address);
+}
+
+/* A client stays with its name server for as long as the connection lasts. */
+static void disconnect_clients(void *ctx)
+{
+    const struct proxy_remoting *m = ctx;
+    rpc_relay_disconnect_all(m->relay, PROXY_CUT_OFF_TEXT);
+}
+
+void proxy_remoting_admit(struct proxy_remoting *m, enum proxy_admission admission)
+{
+    m->is_cut_off = admission != PROXY_SERVES;
+    if (admission == PROXY_REFUSES) disconnect_clients(m);
+}
+
 err_t proxy_remoting_new(const struct proxy_remoting_options *options, struct proxy_remoting **out)
 {
     struct proxy_remoting *m = must_zero(sizeof *m);
@@ -423,16 +434,18 @@ err_t proxy_remoting_new(const struct proxy_remoting_options *options, struct pr
     m->name_servers = (struct name_servers){{options->loop, options->tls, .open = peer_to, .ctx = m}, inner_name_server_error};
     name_servers_set(&m->name_servers, slice_text(options->namesrv_addr));
     timer_init(&m->refresh, refresh, m);
+    timer_init(&m->disconnect, disconnect_clients, m);
     if (!m->name_servers.count) {
         proxy_remoting_free(m);
         return err_new(ERR_CONFIG, "namesrvAddr contains no name server address");
     }
     struct rpc_relay_options relay = {
-        .choose = choose, .place = place, .reply = look_at_route, .ctx = m, .idle_close_ms = options->idle_close_ms,
+        .choose = choose, .place = place, .merge = merge_reply, .ctx = m, .idle_close_ms = options->idle_close_ms,
     };
     relay.tls = options->tls;
     if (options->proxy) guard_relay(m, &relay);
     m->relay = rpc_relay_new(options->loop, &relay);
+    m->routes = (struct client_routes){&m->name_servers, m->relay, m->guard, change_route, m};
     timer_start(rpc_tasks(options->loop), &m->refresh, 0);
     *out = m;
     return NULL;
@@ -446,8 +459,9 @@ bool proxy_remoting_settle(struct proxy_remoting *m) { return rpc_relay_settle(m
 void proxy_remoting_free(struct proxy_remoting *m)
 {
     if (!m) return;
-    rpc_relay_free(m->relay);
     name_servers_done(&m->name_servers);
+    rpc_relay_free(m->relay);
+    timer_stop(rpc_tasks(m->options.loop), &m->disconnect);
     timer_stop(rpc_tasks(m->options.loop), &m->refresh); /* The end of a lookup can start it. */
     for (size_t i = 0; i < m->broker_count; i++) {
         detour_done(&m->brokers[i].detour);

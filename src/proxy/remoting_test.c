@@ -27,6 +27,7 @@ struct scene {
     struct proxy *proxy;
     struct listener *listener;
     struct caller *c;
+    int32_t version; /* of the client */
 };
 
 static const char raw_route[] = "{\"brokerDatas\":[{\"brokerAddrs\":{0:\"10.0.1.0:10911\",1:\"10.0.1.9:10911\"},\"brokerName\":\"b0\",\"cluster\":\"C\"}],"
@@ -72,6 +73,7 @@ static struct scene *start_with(uint64_t seed, const char *first_cluster)
 {
     struct scene *s = must_zero(sizeof *s);
     s->names.cluster = first_cluster;
+    s->version = VERSION_5_5_0;
     struct sim_options options = sim_options_default(seed);
     s->sim = sim_new(&options);
     open_place(s, &s->names, "10.0.0.1", NAMES_PORT, handle_names);
@@ -111,7 +113,7 @@ static struct answer *ask(struct scene *s, int32_t code, const char *field, cons
 {
     static int32_t opaque = 1000;
     struct buf b = BUF_EMPTY;
-    struct frame_head head = {.form = FRAME_JSON, .code = code, .language = LANGUAGE_JAVA, .version = VERSION_5_5_0, .opaque = ++opaque};
+    struct frame_head head = {.form = FRAME_JSON, .code = code, .language = LANGUAGE_JAVA, .version = s->version, .opaque = ++opaque};
     struct frame_writer w;
     frame_begin(&w, &b, &head);
     if (field) frame_put(&w, slice_text(field), slice_text(value));
@@ -126,14 +128,16 @@ static struct answer *ask(struct scene *s, int32_t code, const char *field, cons
 
 static bool has(struct slice text, const char *what) { return memmem(text.p, text.n, what, strlen(what)); }
 
-TEST(remoting, routes_name_the_proxy_and_keep_their_form)
+TEST(remoting, routes_name_the_proxy_in_the_form_that_the_client_reads)
 {
     struct scene *s = start(1);
+    s->version = VERSION_4_9_4 - 1;
     struct answer *a = ask(s, REQUEST_GET_ROUTEINFO_BY_TOPIC, "topic", "Raw", (struct slice){NULL, 0});
     EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
     EXPECT(has(a->frame.body, "{0:\"proxy.example.org:8080\",1:\"proxy.example.org:8080\"}"));
     EXPECT(has(a->frame.body, "\"readQueueNums\":4") && !has(a->frame.body, "10.0.1."));
     answer_free(a);
+    s->version = VERSION_4_9_4;
     a = ask(s, REQUEST_GET_ROUTEINFO_BY_TOPIC, "topic", "Strict", (struct slice){NULL, 0});
     EXPECT(has(a->frame.body, "{\"0\":\"proxy.example.org:8080\"}"));
     answer_free(a);

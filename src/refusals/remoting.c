@@ -61,14 +61,16 @@ static bool is_transient(int32_t code)
     }
 }
 
-/* For a request whose needs do not tell. A proxy relays only the requests of applications. */
+/* For a request whose needs do not tell. The column `proxy` tells those of applications. */
 static enum refused_action find_action(const struct call_refusal *reply, bool has_group)
 {
     const struct request_facts *facts = request_facts(reply->request_code);
     if (is_send(reply->request_code)) return REFUSED_SEND;
     if (reply->request_code == REQUEST_GET_ROUTEINFO_BY_TOPIC)
         return reply->code == RESPONSE_TOPIC_NOT_EXIST ? REFUSED_LOOKUP : REFUSED_CONNECT;
-    if (facts->proxy == PROXY_DIRECT) return REFUSED_OTHER;
+    if (facts->proxy == PROXY_DIRECT || facts->proxy == PROXY_ASK_NAMED ||
+        facts->proxy == PROXY_ASK_EACH)
+        return REFUSED_OTHER;
     return has_group || facts->effect == EFFECT_FETCHES ? REFUSED_CONSUME : REFUSED_CONNECT;
 }
 
@@ -132,6 +134,11 @@ static void record_reply(const struct guard *guard, const struct call_refusal *r
         r->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED) {
         r->reason = SLICE(WRONG_PORT "the client takes this broker for a name server");
         r->topic = SLICE(""); /* It concerns all topics and groups of that client. */
+        r->alarm = reply->is_from_tool ? ALARM_NEVER : ALARM_AT_ONCE;
+    }
+    if (slice_starts(reply->reason, SLICE(NOT_RELAYED))) {
+        r->reason = reply->reason;
+        if (r->action == REFUSED_OTHER) r->action = r->group.n ? REFUSED_CONSUME : REFUSED_CONNECT;
         r->alarm = reply->is_from_tool ? ALARM_NEVER : ALARM_AT_ONCE;
     }
     refusal_set_user(r, guard, principal, frame ? frame_get(frame, SLICE("AccessKey")) : SLICE(""));

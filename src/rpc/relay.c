@@ -1,6 +1,7 @@
 #include "rpc/relay.h"
 
 #include "base/log.h"
+#include "base/map.h"
 #include "base/memory_budget.h"
 #include "net/conn.h"
 #include "net/local.h"
@@ -34,7 +35,7 @@ enum {
     NEXT_POLL_MS = 100,                 /* A consumer polls again within this time of a reply. */
     SESSION_BYTES_MAX = 1 << 20,
     ALL_SESSIONS_BYTES_MAX = 256 << 20,
-    WATCHED_MAX = 1024,                 /* of one client at a time */
+    MERGES_MAX = 256,                   /* of one client at a time */
     ASKED_MAX = 1024,                   /* requests of servers to one client; the oldest is forgotten */
     INTRODUCTION_OPAQUE = INT32_MIN,
 };
@@ -77,7 +78,9 @@ struct relayed {
     int64_t session_ms;                 /* when the client last added to it */
     bool lacks_session;                 /* It was too large to keep. */
     struct buf asked;                   /* struct server_request: those it has yet to answer, oldest first */
-    struct buf watched;                 /* int32_t: opaques of requests whose replies are looked at */
+    struct end own;                     /* It has no connection, and owes the deferred requests. */
+    struct list merges;                 /* struct merge */
+    size_t merge_count, merge_bytes;
     bool holds_servers, holds_client;
     bool is_quiet;                      /* Nothing more is read from the client. */
     int64_t poll_due_ms;                /* Until then, its next poll may be on the way. */
@@ -90,6 +93,7 @@ struct rpc_relay {
     struct rpc_relay_options options;
     struct conn_group group;
     struct list all;
+    struct map by_id;
     struct timer scan;
     struct timer moved;
     struct timer restore;
@@ -181,7 +185,60 @@ static void forget_asked(struct end *server)
         if (asked_at(server->of, i)->server == server) remove_asked(server->of, i);
 }
 
+/* --- requests that go to several servers in turn --- */
+
+struct merge {
+    struct list_node node;
+    int32_t code, opaque;
+    struct buf request, body;
+    struct frame *head;                 /* of the last reply that was added; NULL: none was */
+    size_t next, count;
+    uint16_t servers[];
+};
+
+static struct merge *find_merge(const struct relayed *x, int32_t opaque)
+{
+    LIST_EACH(&x->merges, node) {
+        struct merge *m = LIST_OWNER(node, struct merge, node);
+        if (m->opaque == opaque) return m;
+    }
+    return NULL;
+}
+
+static void count_merge_bytes(struct relayed *x, size_t before, size_t now)
+{
+    memory_recount(MEMORY_REQUESTS, &x->merge_bytes, x->merge_bytes - before + now);
+}
+
+/* Returns false if the client has too many. */
+static bool begin_merge(struct relayed *x, const struct frame *f, struct slice frame, const struct relay_choice *c)
+{
+    if (x->merge_count == MERGES_MAX || x->merge_bytes + frame.n > FRAME_MAX_BYTES) return false;
+    struct merge *m = must_alloc(sizeof *m + c->count * sizeof *m->servers);
+    *m = (struct merge){.code = f->code, .opaque = f->opaque, .next = 1, .count = c->count};
+    memcpy(m->servers, c->servers, c->count * sizeof *m->servers);
+    buf_put_slice(&m->request, frame);
+    list_add(&x->merges, &m->node);
+    x->merge_count++;
+    count_merge_bytes(x, 0, frame.n);
+    return true;
+}
+
+static void end_merge(struct relayed *x, struct merge *m)
+{
+    if (!m) return;
+    x->merge_count--;
+    count_merge_bytes(x, m->request.n + m->body.n, 0);
+    list_remove(&m->node);
+    buf_done(&m->request);
+    buf_done(&m->body);
+    free(m->head);
+    free(m);
+}
+
 /* --- life --- */
+
+static struct slice key_of(const uint64_t *id) { return slice_of(id, sizeof *id); }
 
 static void end_free(struct end *e)
 {
@@ -213,7 +270,9 @@ static void close_all(struct relayed *x, const char *why)
     forget_session(x);
     conn_close(x->client.conn);
     list_remove(&x->node);
-    buf_done(&x->watched);
+    map_remove(&x->relay->by_id, key_of(&x->id));
+    LIST_EACH(&x->merges, node) end_merge(x, LIST_OWNER(node, struct merge, node));
+    buf_done(&x->own.pending);
     buf_done(&x->asked);
     free(x->servers);
     free(x);
@@ -347,8 +406,6 @@ static void begin_with(struct end *e, struct stream *s, bool by_socket)
 
 static bool wants_reply(const struct frame *f) { return !(f->flag & (FRAME_FLAG_ONEWAY | FRAME_FLAG_RESPONSE)); }
 
-static bool remove_opaque(struct buf *opaques, int32_t opaque);
-
 static void lose_session(struct end *e)
 {
     struct rpc_relay *r = e->of->relay;
@@ -372,7 +429,7 @@ static void give_up(struct end *e, err_t error)
         err_t wrong = read_kept(x->relay, &waiting, at, &size);
         const struct frame *f = &x->relay->frame;
         if (!wrong && wants_reply(f) && !relay_pending_take(&e->pending, f->opaque).is_answered) {
-            remove_opaque(&x->watched, f->opaque);
+            end_merge(x, find_merge(x, f->opaque));
             answer(x, f, RESPONSE_SYSTEM_ERROR, remark, (struct slice){NULL, 0});
         }
         err_free(wrong);
@@ -432,36 +489,13 @@ static void ask(struct relayed *x, size_t server, struct slice frame)
     if (error) give_up(e, error);
 }
 
-/* --- watched replies --- */
-
-static bool watch(struct relayed *x, int32_t opaque)
-{
-    if (x->watched.n >= WATCHED_MAX * sizeof opaque) return false;
-    buf_put(&x->watched, &opaque, sizeof opaque);
-    return true;
-}
-
-/* Returns whether the opaque was there. */
-static bool remove_opaque(struct buf *opaques, int32_t opaque)
-{
-    int32_t *all = (int32_t *)(void *)opaques->p;
-    size_t count = opaques->n / sizeof *all;
-    for (size_t i = 0; i < count; i++) {
-        if (all[i] != opaque) continue;
-        all[i] = all[count - 1];
-        opaques->n -= sizeof *all;
-        return true;
-    }
-    return false;
-}
-
 /* --- frames --- */
 
-/* The same request, to be answered by nobody. */
-static struct slice as_oneway(struct rpc_relay *r, const struct frame *f, struct slice body)
+/* The header of `f` with further flags and another body; valid until the next call. */
+static struct slice rewrite(struct rpc_relay *r, const struct frame *f, int32_t flags, struct slice body)
 {
     struct frame_head head = {.form = f->form, .code = f->code, .language = f->language, .version = f->version, .opaque = f->opaque,
-                              .flag = f->flag | FRAME_FLAG_ONEWAY, .remark = f->remark};
+                              .flag = f->flag | flags, .remark = f->remark};
     struct frame_writer w;
     buf_clear(&r->changed);
     frame_begin(&w, &r->changed, &head);
@@ -470,6 +504,9 @@ static struct slice as_oneway(struct rpc_relay *r, const struct frame *f, struct
     buf_put_slice(&r->changed, body);
     return buf_slice(&r->changed);
 }
+
+/* The same request, to be answered by nobody. */
+static struct slice as_oneway(struct rpc_relay *r, const struct frame *f, struct slice body) { return rewrite(r, f, FRAME_FLAG_ONEWAY, body); }
 
 /* So that a server which is away does not answer for those that are there. */
 static size_t first_connected(const struct relayed *x, const struct relay_choice *c)
@@ -509,7 +546,7 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
         return;
     }
     struct origin origin = origin_of(x);
-    *c = (struct relay_choice){.origin = &origin, .body = BUF_EMPTY};
+    *c = (struct relay_choice){.origin = &origin, .local = &x->local, .body = BUF_EMPTY};
     r->options.choose(r->options.ctx, f, body, c);
     c->origin = NULL;
     if (c->closes) {
@@ -517,7 +554,8 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
         return;
     }
     if (c->principal.user_id) x->principal = c->principal;
-    if (c->count && c->watch && !watch(x, f->opaque)) {
+    if (c->is_deferred) return;
+    if (c->count && c->merges && wants_reply(f) && !begin_merge(x, f, frame, c)) {
         answer(x, f, RESPONSE_SYSTEM_BUSY,
                "too many requests in flight on this connection; retry later",
                (struct slice){NULL, 0});
@@ -525,7 +563,7 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
     }
     if (!c->count) answer(x, f, c->code, c->remark, buf_slice(&c->body));
     buf_done(&c->body);
-    size_t others = c->count > 1 && !c->only_one ? c->count : 0, first = first_connected(x, c);
+    size_t others = c->count > 1 && !c->only_one && !c->merges ? c->count : 0, first = c->merges ? 0 : first_connected(x, c);
     struct slice oneway = others || c->session ? as_oneway(r, f, body) : (struct slice){NULL, 0};
     if (c->count && c->session) keep_session(x, c->session, oneway);
     if (c->count && wants_reply(f)) expect_reply(end_of(x, c->servers[first]), f);
@@ -554,13 +592,33 @@ static void on_client_frame(void *ctx, uint8_t *p, size_t n)
     if (asker) pass_on(asker, slice_of(p, n));
 }
 
-static struct slice look_at_reply(struct relayed *x, struct frame *f, struct slice frame)
+/* Asks the next server, or answers the client. */
+static void continue_merge(struct relayed *x, struct merge *m, struct frame *reply, struct slice frame)
 {
+    enum { HEAD_RESERVE_BYTES = 4096 };
     struct rpc_relay *r = x->relay;
-    buf_clear(&r->changed);
-    f->body = slice_skip(frame, r->head.n);
-    r->options.reply(r->options.ctx, f, &x->local, &x->remote, &r->changed);
-    return r->changed.n ? buf_slice(&r->changed) : frame;
+    size_t before = m->body.n, size;
+    reply->body = slice_skip(frame, r->head.n);
+    enum relay_merge result = r->options.merge(m->code, reply, &m->body);
+    count_merge_bytes(x, before, m->body.n);
+    reply->body = SLICE("");
+    if (result == RELAY_MERGE_ADDED) {
+        free(m->head);
+        m->head = frame_copy(reply);
+    }
+    err_t e = read_kept(r, &m->request, 0, &size);   /* It overwrites `reply`. */
+    if (e || result == RELAY_MERGE_FAILED || x->merge_bytes > FRAME_MAX_BYTES - HEAD_RESERVE_BYTES) {
+        answer(x, &r->frame, RESPONSE_SYSTEM_ERROR, "the brokers' replies are unreadable, or exceed 16 MiB; ask each broker directly", SLICE(""));
+    } else if (result != RELAY_MERGE_FINAL && m->next < m->count) {
+        size_t server = m->servers[m->next++];
+        expect_reply(end_of(x, server), &r->frame);
+        ask(x, server, buf_slice(&m->request));   /* A failure ends the merge. */
+        return;
+    } else {
+        pass_on(&x->client, m->head && result != RELAY_MERGE_FINAL ? rewrite(r, m->head, 0, buf_slice(&m->body)) : frame);
+    }
+    err_free(e);
+    end_merge(x, m);
 }
 
 static void finish_introduction(struct end *e, const struct frame *reply)
@@ -619,8 +677,25 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         return;
     }
     if (wants_reply(f)) note_asked(end, f->opaque);
-    else if (f->flag & FRAME_FLAG_RESPONSE && remove_opaque(&x->watched, f->opaque)) frame = look_at_reply(x, f, frame);
-    pass_on(&x->client, frame);
+    struct merge *merge = f->flag & FRAME_FLAG_RESPONSE ? find_merge(x, f->opaque) : NULL;
+    if (merge) continue_merge(x, merge, f, frame);
+    else pass_on(&x->client, frame);
+}
+
+void rpc_relay_defer(struct rpc_relay *r, struct relay_choice *choice, const struct frame *request)
+{
+    struct relayed *x = map_get(&r->by_id, key_of(&choice->origin->connection_id));
+    choice->is_deferred = true;
+    if (wants_reply(request)) expect_reply(&x->own, request);
+}
+
+void rpc_relay_answer(struct rpc_relay *r, uint64_t connection_id, const struct frame *request, int32_t code, const char *remark,
+                      struct slice body)
+{
+    struct relayed *x = map_get(&r->by_id, key_of(&connection_id));
+    if (!x || !wants_reply(request) || !note_reply(&x->own, request)) return;
+    answer(x, request, code, remark, body);
+    look(x);
 }
 
 static const struct conn_events events_of_client = {.size = frame_size, .unit = on_client_frame, .end = on_end, .taken = on_taken};
@@ -634,7 +709,9 @@ void rpc_relay_take(struct rpc_relay *r, struct stream *s, const struct addr *re
     x->relay = r;
     x->local = stream_local(s);
     x->remote = *remote;
-    x->client.of = x;
+    x->client.of = x->own.of = x;
+    list_init(&x->merges);
+    map_put(&r->by_id, key_of(&x->id), x);
     list_init(&x->former);
     timer_init(&x->look, look_again, x);
     list_add(&r->all, &x->node);
@@ -652,7 +729,7 @@ static void answer_pending(struct end *e, struct pending_request *request, const
     if (remark) relay_pending_put_error(request, remark, conn_out(x->client.conn));
     else relay_pending_put_retry(request, conn_out(x->client.conn));
     conn_sent(x->client.conn);
-    remove_opaque(&x->watched, request->opaque);
+    end_merge(x, find_merge(x, request->opaque));
     if (!e->owed) return;
     e->owed--;
     x->owed--;
@@ -753,13 +830,29 @@ bool rpc_relay_settle(struct rpc_relay *r)
     return list_empty(&r->all);
 }
 
+static void fail_pending(struct end *e, const char *remark)
+{
+    if (!e) return;
+    PENDING_EACH(&e->pending, request) answer_pending(e, request, remark);
+}
+
+void rpc_relay_disconnect_all(struct rpc_relay *r, const char *remark)
+{
+    LIST_EACH(&r->all, node) {
+        struct relayed *x = LIST_OWNER(node, struct relayed, node);
+        fail_pending(&x->own, remark);
+        for (size_t i = 0; i < x->count; i++) fail_pending(x->servers[i], remark);
+        LIST_EACH(&x->former, former) fail_pending(LIST_OWNER(former, struct end, node), remark);
+        close_all(x, remark);
+    }
+}
+
 /* --- servers that move --- */
 
 /* Answers the requests that it owes, and frees it. Returns false if not all of them are known. */
 static bool drop_former(struct end *e)
 {
-    PENDING_EACH(&e->pending, request)
-        answer_pending(e, request, MOVED_TEXT);
+    fail_pending(e, MOVED_TEXT);
     if (e->owed) return false;
     end_free(e);
     return true;
@@ -898,6 +991,7 @@ void rpc_relay_free(struct rpc_relay *r)
     timer_stop(&r->loop->tasks, &r->restore);
     while (!list_empty(&r->all)) close_all(LIST_OWNER(list_first(&r->all), struct relayed, node), "shutdown");
     conn_group_done(&r->group);
+    map_done(&r->by_id);
     buf_done(&r->head);
     buf_done(&r->changed);
     free(r);

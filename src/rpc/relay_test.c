@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SERVERS = 2, PORT = 9876, FIRST = 7, SECOND = 107, BIG = 8, HOLD = 9, ASK = 10, EVERYBODY = 18, NOBODY = 12, AWAY = 13, WATCHED = 17, BIG_BYTES = 100000 };
+enum { SERVERS = 2, PORT = 9876, FIRST = 7, SECOND = 107, BIG = 8, HOLD = 9, ASK = 10, EVERYBODY = 18, NOBODY = 12, AWAY = 13, MERGED = 17, BIG_BYTES = 100000 };
 enum { SESSION = 15, INTRODUCTION = 16, FAR_PORT = 7000, QUERY = REQUEST_QUERY_CONSUMER_OFFSET };
 enum { MEMBERS = REQUEST_GET_CONSUMER_LIST_BY_GROUP };
 
@@ -69,7 +69,7 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
     } else if (f->code == AWAY || ((f->code == QUERY || f->code == MEMBERS) && f->count)) {
         out->servers[0] = 2;
     }
-    out->watch = f->code == WATCHED;
+    if (f->code == MERGED) *out = (struct relay_choice){.servers = {0, 1}, .count = 2, .merges = true};
     if (f->code == SESSION) out->session = RELAY_SESSION_REPLACE;
 }
 
@@ -81,15 +81,12 @@ static struct local_port *place(void *ctx, size_t server, struct slice *out_addr
     return server < SERVERS ? rpc_listener_port(s->servers[server].listener) : NULL;
 }
 
-static void reply(void *ctx, const struct frame *f, const struct addr *local, const struct addr *remote, struct buf *out)
+static enum relay_merge merge(int32_t code, const struct frame *reply, struct buf *body)
 {
-    (void)ctx, (void)local, (void)remote;
-    struct frame_head head = {.form = f->form, .code = f->code, .opaque = f->opaque, .flag = f->flag};
-    struct frame_writer w;
-    frame_begin(&w, out, &head);
-    frame_end(&w, f->body.n + 1);
-    buf_put_slice(out, f->body);
-    buf_put_u8(out, '!');
+    (void)code;
+    buf_put_slice(body, reply->body);
+    buf_put_u8(body, '!');
+    return RELAY_MERGE_ADDED;
 }
 
 static void listen_server(void *ctx)
@@ -103,7 +100,7 @@ static void close_server(void *ctx) { rpc_listener_close(((struct server *)ctx)-
 static void listen_edge(void *ctx)
 {
     struct scene *s = ctx;
-    struct rpc_relay_options o = {.choose = choose, .place = place, .reply = reply, .ctx = s, .idle_close_ms = 120000};
+    struct rpc_relay_options o = {.choose = choose, .place = place, .merge = merge, .ctx = s, .idle_close_ms = 120000};
     s->relay = rpc_relay_new(s->edge, &o);
     EXPECT_OK(loop_listen(s->edge, &(struct addr){.port = PORT}, &(struct listener_events){accepted, s}, &s->listener));
 }
@@ -239,8 +236,8 @@ TEST(relay, a_request_may_be_for_all_for_nobody_or_for_one_who_is_away)
         EXPECT(slice_starts(a->frame.remark, SLICE("the broker cannot be reached")));
         answer_free(a);
     }
-    a = caller_call(c, WATCHED, NULL, NULL, SLICE("seen"));
-    EXPECT_TEXT(a->frame.body, "seen!");
+    a = caller_call(c, MERGED, NULL, NULL, SLICE("seen"));
+    EXPECT_TEXT(a->frame.body, "seen!seen!");
     answer_free(a);
     caller_close(c);
     stop(s);

@@ -39,6 +39,7 @@ COSTS = {
 DOWNLOADS = {
     "bridges/rule_http": "standardwebhooks",
     "cluster/java_routes": "jars-4",
+    "cluster/proxy_queries": "jars-4",
     "mqtt/mqtt_drain": "paho",
     "operations/alerts_live": "prometheus",
     "operations/otlp": "otlp-receiver",

@@ -72,6 +72,9 @@ const char *refusal_remedy(struct admin *admin, const struct surveyed_refusal *f
     if (slice_starts(refusal->reason, SLICE(WRONG_PORT)))
         return "Correct the port in the client. By default, gRPC SDKs use the proxy's 8081, "
                "remoting clients the name server's 9876, MQTT 1883 and HTTP 8082";
+    if (slice_starts(refusal->reason, SLICE(NOT_RELAYED)))
+        return "Give this client the name servers' port, by default 9876, and access to the "
+               "brokers' 10911";
     if (!refusal->code && text_contains(refusal->reason, "TLS"))
         return "Make the client's TLS setting agree with tls.server.mode, and check that each side "
                "trusts the other's certificate";

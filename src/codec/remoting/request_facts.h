@@ -28,6 +28,9 @@ enum request_proxy {
     PROXY_TO_ANY,   /* To the named broker, or else to any: each hears all heartbeats. */
     PROXY_TO_QUEUE, /* To the named broker, or else to that of the first queue in the body. */
     PROXY_TO_ALL,   /* To every broker. */
+    /* Queries of admin tools, which connectors use too. */
+    PROXY_ASK_NAMED, /* To the broker that the header names. */
+    PROXY_ASK_EACH,  /* To the named broker, or else to each in turn (proxy/merge_replies.h). */
 };
 
 struct request_facts {

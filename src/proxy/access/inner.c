@@ -39,9 +39,7 @@ static void amend_request(void *signer, const struct rpc_request *r, struct fram
 void inner_prepare_peer(const struct proxy *proxy, struct slice address,
                         struct rpc_options *options)
 {
-    const struct proxy_options *o = &proxy->options;
-    bool is_here = o->is_in_process && o->is_in_process(o->connect_ctx, address);
-    struct signer *signer = is_here ? NULL : proxy->access.signer;
+    struct signer *signer = brokers_is_local(proxy, address) ? NULL : proxy->access.signer;
     options->amend = amend_request;
     options->amend_ctx = signer;
 }

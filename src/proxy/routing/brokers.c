@@ -70,6 +70,7 @@ void brokers_close(struct brokers *b)
         broker->peer = NULL;
         timer_stop(b->proxy->tasks, &broker->probe);
         rpc_peer_free(peer);
+        detour_done(&broker->detour);
         run_retries(broker);
     }
 }
@@ -108,11 +109,39 @@ struct rpc_peer *brokers_connect(struct proxy *p, struct slice address, const st
     return brokers_open_peer(p, address, service, &o);
 }
 
+bool brokers_is_local(const struct proxy *p, struct slice address)
+{
+    return p->options.is_in_process && p->options.is_in_process(p->options.connect_ctx, address);
+}
+
+static bool is_local(void *proxy, struct slice address) { return brokers_is_local(proxy, address); }
+
+static struct rpc_peer *open_probe(void *proxy, struct slice address)
+{
+    return brokers_connect(proxy, address, NULL, rpc_options_default());
+}
+
+/* While the peer is silent, on_suspect() has the route loaded several times a second. After that,
+ * the route's regular renewals find the way back to the master. */
+struct slice brokers_choose_address(struct brokers *all, const struct route_broker *group, struct slice master)
+{
+    struct broker_peer *b = brokers_find(all, group->name);
+    if (!b || !b->peer || !b->is_silent) return master;
+    int64_t now_ms = tasks_mono_ms(all->proxy->tasks);
+    b->is_silent = !detour_is_needless(&b->detour, now_ms);
+    if (b->is_silent) return detour_choose(&b->detour, group, master, now_ms);
+    detour_done(&b->detour);
+    return master;
+}
+
 /* A former master that still answers forwards what it gets, so its requests go on. */
 static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
 {
     struct broker_peer *b = ctx;
-    if (peer == b->peer && b->is_replicated) facts_locate_broker(&b->proxy->facts, b);
+    if (peer == b->peer && b->is_replicated) {
+        b->is_silent = true;
+        facts_locate_broker(&b->proxy->facts, b);
+    }
     if (peer != b->peer && silent) rpc_peer_disconnect(peer);
 }
 
@@ -175,6 +204,7 @@ struct broker_peer *brokers_put(struct brokers *all, struct slice name, struct s
         b = must_zero(sizeof *b);
         b->proxy = all->proxy;
         b->name = must_dup(name);
+        b->detour = (struct detour){open_probe, is_local, all->proxy};
         list_init(&b->retries);
         timer_init(&b->pause, run_retries, b);
         timer_init(&b->probe, probe_master, b);

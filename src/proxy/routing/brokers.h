@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "proxy/detour.h"
 #include "rpc/rpc.h"
 
 struct proxy;
@@ -32,6 +33,8 @@ struct broker_peer {
     struct timer pause;             /* armed while there are some */
     struct timer probe;             /* armed while a long poll may wait at a replicated group */
     int64_t probe_until_ms;         /* mono */
+    struct detour detour;           /* in use from a silence of the master until it answers again */
+    bool is_silent;
     int64_t clock_gap_ms;           /* how far its last pop time was ahead, unless only a little */
 };
 
@@ -47,6 +50,11 @@ void brokers_close(struct brokers *b);
 void brokers_done(struct brokers *b);
 /* The broker of that name, from now on at that address. */
 struct broker_peer *brokers_put(struct brokers *b, struct slice name, struct slice address);
+/* Returns the address for a group's requests: its master's, or that of a follower which forwards
+ * to a master that this proxy cannot reach. It is valid until the next call. */
+struct slice brokers_choose_address(struct brokers *b, const struct route_broker *group, struct slice master);
+/* Returns whether the server at the address runs in this process. */
+bool brokers_is_local(const struct proxy *p, struct slice address);
 /* NULL: nobody told of it. */
 struct broker_peer *brokers_find(const struct brokers *b, struct slice name);
 void broker_request(struct broker_peer *b, const struct rpc_request *r);

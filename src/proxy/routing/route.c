@@ -45,6 +45,7 @@ static bool add_parts(struct proxy *p, struct route *r)
         part->is_static = r->logical.count;
         part->addresses = find_addresses(&r->data, part->queues->broker);
         struct slice address = main_address(part->addresses, &part->has_master);
+        if (part->has_master) address = brokers_choose_address(&p->brokers, part->addresses, address);
         if (address.n) part->broker = brokers_put(&p->brokers, part->queues->broker, address);
         if (address.n) part->broker->lacks_master = !part->has_master;
         if (address.n && (!part->has_master || part->addresses->addresses.count > 1))

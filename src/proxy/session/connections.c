@@ -62,6 +62,14 @@ void proxy_connections_note_call(struct proxy *proxy, const struct grpc_call *ca
     if (id.n) entry->client_id = must_dup(utf8_cut(id, CONNECTION_CLIENT_ID_BYTES_MAX));
 }
 
+void proxy_connections_close_all(struct proxy *proxy)
+{
+    struct grpc_roster *roster = &proxy->connections->roster;
+    struct map_entry *item;
+    for (size_t at = 0; (item = map_next(&roster->entries, &at));)
+        grpc_roster_close(roster, item->value);
+}
+
 /* --- attaching --- */
 
 struct attachment {

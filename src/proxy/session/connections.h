@@ -25,6 +25,8 @@ void proxy_connections_attach(struct broker_peer *broker);
 /* Keeps the proxy attached to its brokers while it has clients. */
 void proxy_connections_scan(struct proxy *proxy);
 
+void proxy_connections_close_all(struct proxy *proxy);
+
 /* These serve a broker's GET_CONNECTIONS and CLOSE_CONNECTION. */
 void proxy_connections_list(struct proxy *proxy, struct call *call);
 void proxy_connections_close(struct proxy *proxy, struct call *call);
