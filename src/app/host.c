@@ -208,6 +208,18 @@ static err_t follow_broker(struct config *proxy, const struct config *broker)
     return set_text(proxy, "rocketMQClusterName", "%s", broker->broker.cluster);
 }
 
+/* A hung disk blocks the broker's loop. The proxy of a replica must then follow the next leader, so
+ * it shares that loop only if the operator has raised edgeThreadFromCpus. */
+static bool shares_broker_loop(const struct host *h, bool has_replica)
+{
+    struct config usual;
+    config_init(&usual, CONFIG_PROXY);
+    int32_t from_cpus = h->proxy_config->edge.thread_from_cpus;
+    bool is_raised = from_cpus > usual.edge.thread_from_cpus;
+    config_done(&usual);
+    return h->shard_count == 1 && process_cpus() < from_cpus && (is_raised || !has_replica);
+}
+
 /* In front of what is in this process, else of the name servers that are configured. */
 static err_t start_edge(struct host *h)
 {
@@ -229,7 +241,8 @@ static err_t start_edge(struct host *h)
         o.broker_security = &h->broker_config->security;
         o.broker_at = find_broker_at;
         o.broker_at_ctx = h;
-        if (h->shard_count == 1 && process_cpus() < h->proxy_config->edge.thread_from_cpus) o.loop = h->shards[0].loop;
+        o.has_replica = h->broker_config->store.etcd_endpoints || h->broker_config->broker.controller_mode;
+        if (shares_broker_loop(h, o.has_replica)) o.loop = h->shards[0].loop;
     }
     const char *port_key;
     err_t e = edge_new(&o, &port_key, &h->edge);

@@ -36,6 +36,8 @@ room(proxy
     consume/receive_message.c
     consume/subscription.c
     consume/watch.c
+    isolation/monitor.c
+    isolation/verdict.c
     produce/end_transaction.c
     produce/message_in.c
     produce/recall_message.c
@@ -61,6 +63,7 @@ room(proxy
   TESTS
     checks_test.c
     consume/prefetch_test.c
+    isolation/verdict_test.c
     message_test.c
     remoting_test.c
     routing/facts_test.c

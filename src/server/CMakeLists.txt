@@ -1,6 +1,7 @@
 room(server
   SOURCES
     certificate.c
+    client_port.c
     connection_loops.c
     edge.c
     front.c

@@ -37,8 +37,6 @@ struct connection_loops {
     struct connection_loops_options options;
     /* The loops read this copy, because requests change the proxy's configuration on its loop. */
     struct config_security proxy_trust;
-    struct listener *listener;
-    struct addr at;
     size_t next;   /* The loop that gets the next connection. */
     size_t closed; /* The number of loops that have closed their servers. */
     struct member members[];
@@ -147,9 +145,9 @@ static void run_loop(void *ctx)
 
 /* --- on the proxy's loop --- */
 
-static void hand_over(void *ctx, struct stream *stream, const struct addr *remote)
+void connection_loops_accept(struct connection_loops *loops, struct stream *stream,
+                             const struct addr *remote)
 {
-    struct connection_loops *loops = ctx;
     struct detached_socket socket;
     err_t e = real_stream_detach(stream, &socket);
     if (e) {
@@ -168,17 +166,6 @@ static void on_server_closed(void *ctx)
 {
     struct connection_loops *loops = ctx;
     if (++loops->closed == loops->options.count) loops->options.drained(loops->options.ctx);
-}
-
-static void close_port(struct connection_loops *loops)
-{
-    if (loops->listener) listener_close(loops->listener);
-    loops->listener = NULL;
-}
-
-struct addr connection_loops_addr(const struct connection_loops *loops)
-{
-    return loops->at;
 }
 
 size_t connection_loops_calls(const struct connection_loops *loops)
@@ -200,8 +187,6 @@ int64_t connection_loops_connections(const struct connection_loops *loops, size_
 
 void connection_loops_drain(struct connection_loops *loops)
 {
-    assert(loops->listener);
-    close_port(loops);
     for (size_t i = 0; i < loops->options.count; i++) {
         struct connection_loop *c = &loops->members[i].own;
         tasks_post(&c->loop->tasks, &c->drain);
@@ -211,7 +196,6 @@ void connection_loops_drain(struct connection_loops *loops)
 void connection_loops_disconnect(struct connection_loops *loops)
 {
     if (!loops) return;
-    close_port(loops);
     for (size_t i = 0; i < loops->options.count; i++) {
         grpc_dispatcher_free(loops->members[i].dispatcher);
         loops->members[i].dispatcher = NULL;
@@ -280,8 +264,7 @@ err_t connection_loops_new(const struct connection_loops_options *options,
         must_zero(sizeof *loops + options->count * sizeof *loops->members);
     loops->options = *options;
     copy_proxy_trust(loops);
-    struct listener_events events = {.accepted = hand_over, .ctx = loops};
-    err_t e = loop_listen(options->proxy_loop, &options->at, &events, &loops->listener);
+    err_t e = NULL;
     for (size_t i = 0; !e && i < options->count; i++) {
         e = open_member(loops, &loops->members[i]);
     }
@@ -290,7 +273,6 @@ err_t connection_loops_new(const struct connection_loops_options *options,
         connection_loops_free(loops);
         return e;
     }
-    loops->at = listener_addr(loops->listener);
     *out = loops;
     return NULL;
 }

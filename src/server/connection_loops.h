@@ -20,7 +20,6 @@ struct connection_loops;
 struct connection_loops_options {
     struct loop *proxy_loop;
     size_t count;
-    struct addr at;
     const struct grpc_service *const *services;
     size_t service_count;
     struct grpc_options grpc;            /* Its metrics are those of the proxy's loop. */
@@ -31,13 +30,14 @@ struct connection_loops_options {
     void *ctx;
 };
 
-/* Creates the loops and listens. Call it before the proxy's loop runs. Errors: ADDRESS, NETWORK. */
+/* Creates the loops. Call it before the proxy's loop runs. Errors: IO. */
 err_t connection_loops_new(const struct connection_loops_options *options,
                            struct connection_loops **out) MUST_CHECK;
 /* Starts the threads. Thread: the caller of connection_loops_new(). Errors: IO. */
 err_t connection_loops_run(struct connection_loops *loops) MUST_CHECK;
-/* Returns the address of the port. Thread: any. */
-struct addr connection_loops_addr(const struct connection_loops *loops);
+/* Takes a newly accepted connection. Not after the loops were drained or disconnected. */
+void connection_loops_accept(struct connection_loops *loops, struct stream *stream,
+                             const struct addr *remote);
 /* Returns the number of gRPC calls that services have from these loops. */
 size_t connection_loops_calls(const struct connection_loops *loops);
 /* Returns the number of gRPC connections of one loop; index is below the count in the options. */
@@ -46,9 +46,9 @@ int64_t connection_loops_connections(const struct connection_loops *loops, size_
  * connection_loops_new(). */
 struct ops_source connection_loops_ops_source(struct connection_loops *loops, size_t index);
 
-/* Closes the port and asks all clients to leave. Calls in progress continue. Call it once. */
+/* Asks all clients to leave. Calls in progress continue. Call it once. */
 void connection_loops_drain(struct connection_loops *loops);
-/* Closes the port and ends all calls, so that the services can be freed. Accepts NULL. */
+/* Ends all calls, so that the services can be freed. Accepts NULL. */
 void connection_loops_disconnect(struct connection_loops *loops);
 /* Ends the threads and closes their connections. The proxy's loop must have disconnected them, or
  * must not be running. Accepts NULL. Thread: the caller of connection_loops_new(). */

@@ -1,5 +1,6 @@
 #include "server/edge.h"
 
+#include "server/client_port.h"
 #include "server/connection_loops.h"
 #include "server/front.h"
 #include "server/server_tls.h"
@@ -41,11 +42,14 @@ struct edge {
     struct health *health;
     struct reflection *reflection;
     struct proxy *proxy;
+    struct isolation_monitor *isolation;
     const struct grpc_service *services[SERVICES_MAX];
     size_t service_count;
     struct grpc_server *grpc;         /* With connection loops it serves only the port of remoting clients. */
     size_t loop_count;                /* this loop included */
     struct connection_loops *connection_loops; /* NULL: this loop serves all connections */
+    struct client_port grpc_port;     /* also the one port */
+    struct client_port remoting_port;
     struct front *front;              /* the one port, or that of remoting clients; NULL: there is none */
     struct both_servers both;
     struct rpc_relay *relay;          /* behind the one port */
@@ -65,16 +69,12 @@ struct edge {
     struct mail *stopped;
 };
 
-struct addr edge_grpc_addr(const struct edge *e)
-{
-    if (e->connection_loops) return connection_loops_addr(e->connection_loops);
-    return e->relay ? front_addr(e->front) : grpc_server_addr(e->grpc);
-}
+struct addr edge_grpc_addr(const struct edge *e) { return e->grpc_port.at; }
 
 bool edge_remoting_addr(const struct edge *e, struct addr *out)
 {
     if (!e->remoting) return false;
-    *out = front_addr(e->front);
+    *out = e->remoting_port.at;
     return true;
 }
 
@@ -127,32 +127,50 @@ static struct local_port *local_port_of(void *ctx, struct slice address)
 
 static int64_t idle_ms(const struct edge *e) { return (int64_t)e->config->netty.idle_seconds * MS_OF_S; }
 
-static err_t resolve_proxy_port(const struct edge *e, int32_t port, struct addr *out)
+static void accept_at_front(void *ctx, struct stream *s, const struct addr *remote) { front_accept(((struct edge *)ctx)->front, s, remote); }
+
+static void accept_at_grpc_port(void *ctx, struct stream *s, const struct addr *remote)
 {
-    const char *own = e->config->edge.proxy_address;
-    bool has_own = own && *own;
-    err_t error = network_resolve(slice_text(has_own ? own : e->config->netty.bind_address), (uint16_t)port, out);
-    return err_in(error, has_own ? "proxyBindAddress" : "bindAddress");
+    struct edge *e = ctx;
+    if (e->connection_loops) connection_loops_accept(e->connection_loops, s, remote);
+    else if (e->relay) front_accept(e->front, s, remote);
+    else grpc_server_accept(e->grpc, s, remote);
 }
 
-static err_t open_front(struct edge *e, int32_t port, void (*take)(void *ctx, struct stream *s, const struct addr *remote), void *ctx)
+static err_t open_port(struct edge *e, struct client_port *port, int32_t number, struct listener_events events)
+{
+    struct addr at;
+    const char *own = e->config->edge.proxy_address;
+    bool has_own = own && *own;
+    err_t error = network_resolve(slice_text(has_own ? own : e->config->netty.bind_address), (uint16_t)number, &at);
+    return error ? err_in(error, has_own ? "proxyBindAddress" : "bindAddress") : client_port_open(port, e->loop, &at, events);
+}
+
+static void close_ports(struct edge *e)
+{
+    client_port_set_open(&e->grpc_port, false);
+    client_port_set_open(&e->remoting_port, false);
+}
+
+/* The one port also serves the name server and the broker, so it stays open. */
+static void admit_clients(void *ctx, enum proxy_admission admission)
+{
+    struct edge *e = ctx;
+    client_port_set_open(&e->grpc_port, admission == PROXY_SERVES || e->config->edge.one_port);
+    client_port_set_open(&e->remoting_port, admission != PROXY_REFUSES);
+    if (e->remoting) proxy_remoting_admit(e->remoting, admission);
+}
+
+static void open_front(struct edge *e, void (*take)(void *ctx, struct stream *s, const struct addr *remote), void *ctx)
 {
     struct front_options o = {.loop = e->loop, .grpc = e->grpc, .take = take, .take_ctx = ctx, .tls_mode = (enum tls_mode)e->config->netty.tls};
     o.tls = certificate_tls(e->tls.certificate);
     o.security = &e->config->security;
-    err_t error = resolve_proxy_port(e, port, &o.at);
-    return error ? error : front_new(&o, &e->front);
+    e->front = front_new_unbound(&o);
 }
 
 static void take_for_both(void *ctx, struct stream *s, const struct addr *remote) { rpc_relay_take(ctx, s, remote); }
 static void take_for_proxy(void *ctx, struct stream *s, const struct addr *remote) { proxy_remoting_take(ctx, s, remote); }
-
-static err_t start_one_port(struct edge *e, const struct grpc_options *grpc)
-{
-    e->grpc = grpc_server_new(e->loop, e->services, e->service_count, grpc);
-    e->relay = front_relay_new(e->loop, &e->both, idle_ms(e));
-    return open_front(e, e->config->edge.one_port, take_for_both, e->relay);
-}
 
 static err_t start_remoting(struct edge *e)
 {
@@ -167,11 +185,14 @@ static err_t start_remoting(struct edge *e)
                                        .proxy = e->proxy, .local = local_port_of, .local_ctx = e, .keys = &e->config->edge,
                                        .tls = e->tls.client, .local_security = e->options.broker_security};
     err_t error = proxy_remoting_new(&o, &e->remoting);
-    return error ? error : open_front(e, port, take_for_proxy, e->remoting);
+    if (error) return error;
+    open_front(e, take_for_proxy, e->remoting);
+    return open_port(e, &e->remoting_port, port, (struct listener_events){accept_at_front, e});
 }
 
 static void close_front(struct edge *e)
 {
+    close_ports(e);
     front_free(e->front);
     rpc_relay_free(e->relay);
     proxy_remoting_free(e->remoting);
@@ -198,16 +219,13 @@ static err_t start_connection_loops(struct edge *e, const struct grpc_options *g
         .proxy_loop = e->loop, .count = e->loop_count - 1, .services = e->services, .service_count = e->service_count, .grpc = *grpc,
         .one_port = keys->one_port ? &e->both : NULL, .remoting_idle_close_ms = idle_ms(e), .drained = on_loops_drained, .ctx = e,
     };
-    e->grpc = grpc_server_new(e->loop, e->services, e->service_count, grpc);
-    uint16_t port = (uint16_t)(keys->one_port ? keys->one_port : keys->grpc_port);
-    err_t error = resolve_proxy_port(e, port, &o.at);
-    return error ? error : connection_loops_new(&o, &e->connection_loops);
+    return connection_loops_new(&o, &e->connection_loops);
 }
 
 static err_t start_grpc(struct edge *e)
 {
     struct grpc_options o = grpc_options_default();
-    struct addr at;
+    const struct config_edge *keys = &e->config->edge;
     o.max_message_bytes = (size_t)e->config->edge.max_message_bytes;
     o.idle_close_ms = e->config->edge.idle_close_ms;
     o.max_streams = (uint32_t)e->config->netty.grpc_max_calls;
@@ -219,11 +237,14 @@ static err_t start_grpc(struct edge *e)
     assert((!e->config->edge.one_port || (e->options.namesrv && e->options.broker)) && "the launcher checks onePort");
     e->both = (struct both_servers){e->options.namesrv, e->options.broker};
     e->loop_count = choose_loop_count(e);
-    if (e->loop_count > 1) return start_connection_loops(e, &o);
-    if (e->config->edge.one_port) return start_one_port(e, &o);
-    err_t error = resolve_proxy_port(e, e->config->edge.grpc_port, &at);
+    e->grpc = grpc_server_new(e->loop, e->services, e->service_count, &o);
+    err_t error = e->loop_count > 1 ? start_connection_loops(e, &o) : NULL;
     if (error) return error;
-    return grpc_listen(e->loop, &at, e->services, e->service_count, &o, &e->grpc);
+    if (e->loop_count == 1 && keys->one_port) {
+        e->relay = front_relay_new(e->loop, &e->both, idle_ms(e));
+        open_front(e, take_for_both, e->relay);
+    }
+    return open_port(e, &e->grpc_port, keys->one_port ? keys->one_port : keys->grpc_port, (struct listener_events){accept_at_grpc_port, e});
 }
 
 static void add_service(struct edge *e, const struct grpc_service *service)
@@ -333,8 +354,10 @@ static err_t start(struct edge *e)
     add_standard_services(e);
     error = start_proxy(e);
     if (!error) error = start_grpc(e);
-    if (!error) announce(e);
-    return error ? error : start_remoting(e);
+    if (error) return error;
+    announce(e);
+    e->isolation = isolation_monitor_new(e->proxy, &(struct isolation_options){e->options.has_replica, admit_clients, e});
+    return start_remoting(e);
 }
 
 err_t edge_run(struct edge *e)
@@ -379,16 +402,30 @@ static void scrape_proxy(void *ctx, struct scrape *s)
     scrape_done(s);
 }
 
-static void report_health(void *ctx, struct health *out)
+static void check_proxy(const struct edge *e, struct health *out)
 {
-    struct edge *e = ctx;
     out->ready = !e->closed && !grpc_server_is_draining(e->grpc);
     if (!out->ready) snprintf(out->why, sizeof out->why, "the proxy is stopping");
+    if (out->ready && isolation_monitor_is_cut_off(e->isolation)) *out = (struct health){.why = PROXY_CUT_OFF_TEXT};
     const char *why;
     if (out->ready && !proxy_is_ready(e->proxy, &why)) {
         out->ready = false;
         snprintf(out->why, sizeof out->why, "the proxy has no users and ACLs yet: %s", why);
     }
+}
+
+static void report_admission(void *ctx, struct health *out)
+{
+    const struct edge *e = ctx;
+    check_proxy(e, out);
+    if (out->ready && isolation_monitor_is_starting(e->isolation)) *out = (struct health){.why = "the proxy has not found a broker yet"};
+}
+
+static void report_health(void *ctx, struct health *out)
+{
+    struct edge *e = ctx;
+    const char *why;
+    check_proxy(e, out);
     /* Only the first link counts: a session broker that is down must not take all proxies out of service. */
     if (out->ready && e->gateway && !gateway_has_been_ready(e->gateway) && !gateway_is_ready(e->gateway, &why)) {
         out->ready = false;
@@ -399,12 +436,21 @@ static void report_health(void *ctx, struct health *out)
 size_t edge_ops_sources(struct edge *e, struct ops_source *out)
 {
     assert(e->loop_count <= EDGE_LOOPS_MAX);
-    out[0] = (struct ops_source){.name = "proxy", .tasks = &e->loop->tasks, .scrape = scrape_proxy, .health = report_health, .ctx = e};
+    out[0] = (struct ops_source){.name = "proxy", .tasks = &e->loop->tasks, .scrape = scrape_proxy, .health = report_health, .ctx = e,
+                                 .admission = report_admission};
     for (size_t loop = 1; loop < e->loop_count; loop++) out[loop] = connection_loops_ops_source(e->connection_loops, loop - 1);
     return e->loop_count;
 }
 
 /* --- stop: on the loop --- */
+
+static void free_proxy(struct edge *e)
+{
+    proxy_free(e->proxy);
+    isolation_monitor_free(e->isolation);
+    e->proxy = NULL;
+    e->isolation = NULL;
+}
 
 static void report_stopped(struct edge *e)
 {
@@ -427,8 +473,7 @@ static void close_all(void *ctx)
     connection_loops_disconnect(e->connection_loops);
     grpc_server_close(e->grpc);
     e->grpc = NULL;
-    proxy_free(e->proxy);
-    e->proxy = NULL;
+    free_proxy(e);
     report_stopped(e);
 }
 
@@ -481,6 +526,7 @@ static void begin_stop(struct mail *m)
     health_leave(e->health);
     proxy_leave(e->proxy);
     if (e->gateway) gateway_stop(e->gateway, on_gateway_stopped, e);
+    close_ports(e);
     front_free(e->front);
     e->front = NULL;
     if (e->relay) rpc_relay_quiesce(e->relay);
@@ -546,7 +592,7 @@ static void free_all(struct edge *e)
     certificate_free(e->mqtt_certificate);
     connection_loops_free(e->connection_loops);
     grpc_server_close(e->grpc);
-    proxy_free(e->proxy);
+    free_proxy(e);
     server_tls_close(&e->tls);
     certificate_free(e->grpc_certificate);
     if (!e->options.loop) real_loop_free(e->loop);

@@ -18,6 +18,7 @@ struct ops_source;
 struct edge_options {
     struct config *config;
     const char *namesrv_addr;         /* host:port separated by ; */
+    bool has_replica;                 /* This process runs a replica of a group that elects its leader. */
     const char *zone;                 /* as in struct proxy_options */
     struct local_port *namesrv;       /* of the name server in this process, reached as namesrv_at; NULL: there is none */
     const char *namesrv_at;

@@ -11,7 +11,6 @@ enum { NAMESRV, BROKER };
 
 struct front {
     struct front_options options;
-    struct listener *listener;
     struct sniffer sniffer;
 };
 
@@ -31,7 +30,6 @@ static void on_refused(void *ctx, const struct addr *remote, err_t e)
 }
 
 void front_accept(struct front *f, struct stream *stream, const struct addr *remote) { sniffer_take(&f->sniffer, stream, remote); }
-static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote) { front_accept(ctx, stream, remote); }
 
 struct front *front_new_unbound(const struct front_options *options)
 {
@@ -42,25 +40,9 @@ struct front *front_new_unbound(const struct front_options *options)
     return f;
 }
 
-err_t front_new(const struct front_options *options, struct front **out)
-{
-    struct front *f = front_new_unbound(options);
-    struct listener_events events = {.accepted = on_accepted, .ctx = f};
-    err_t e = loop_listen(options->loop, &options->at, &events, &f->listener);
-    if (e) {
-        free(f);
-        return e;
-    }
-    *out = f;
-    return NULL;
-}
-
-struct addr front_addr(const struct front *f) { return listener_addr(f->listener); }
-
 void front_free(struct front *f)
 {
     if (!f) return;
-    if (f->listener) listener_close(f->listener);
     sniffer_done(&f->sniffer);
     free(f);
 }

@@ -18,7 +18,6 @@ enum { FRONT_SETTLE_MS = 1000 };
 
 struct front_options {
     struct loop *loop;
-    struct addr at;
     struct grpc_server *grpc;         /* borrowed; gets what speaks HTTP */
     /* Gets the streams of clients that speak the remoting protocol. */
     void (*take)(void *ctx, struct stream *s, const struct addr *remote);
@@ -28,13 +27,11 @@ struct front_options {
     const struct config_security *security; /* Whose PROXY headers count; NULL: those of all. */
 };
 
-err_t front_new(const struct front_options *options, struct front **out) MUST_CHECK;
-/* The same without a port, so options->at is not used: connections are given to front_accept(). */
+/* Its owner listens, and gives connections to front_accept(). */
 struct front *front_new_unbound(const struct front_options *options);
 /* Takes a newly accepted connection. */
 void front_accept(struct front *f, struct stream *stream, const struct addr *remote);
-struct addr front_addr(const struct front *f);
-/* Takes nobody any more; connections that were handed over stay. NULL is fine. */
+/* Connections that were handed over stay. NULL is fine. */
 void front_free(struct front *f);
 
 /* In front of a name server and a broker of this process: whom a request is for is told by its code. The struct outlives it. */

@@ -53,6 +53,8 @@ struct ops {
     struct round looks;         /* at health; also the watchdog's */
     struct http_call *live[WAITING_MAX];   /* of looks.calls: those that want /healthz */
     size_t live_count;
+    struct asked proxy;         /* for /readyz/proxy; its source is NULL without a proxy */
+    struct round admissions;
     struct round scrapes;
     size_t pages;               /* that somebody reads */
     struct teller *teller;      /* NULL: nothing is told unless somebody asks */
@@ -72,7 +74,7 @@ static bool is_out(const struct ops *o)
 {
     for (size_t i = 0; i < o->count; i++)
         if (o->asked[i].health_out || o->asked[i].scrape_out) return true;
-    return false;
+    return o->proxy.health_out;
 }
 
 static void tell_drained(struct ops *o)
@@ -166,6 +168,47 @@ static void begin_look(struct ops *o)
         tasks_post(a->source->tasks, &a->mail);
     }
     timer_start(tasks_of(o), &o->looks.patience, OPS_ASK_MS);
+}
+
+/* --- whether the proxy takes clients: a broker's loop that hangs on its disk must not delay this --- */
+
+static void end_admission(struct ops *o, int status, const char *why)
+{
+    char text[320];
+    snprintf(text, sizeof text, "%s\n", why);
+    timer_stop(tasks_of(o), &o->admissions.patience);
+    answer_all(o->admissions.calls, &o->admissions.count, status, text);
+}
+
+static void admission_overdue(void *ctx) { end_admission(ctx, 503, "the event loop of the proxy does not respond"); }
+
+static void admission_came(struct mail *m)
+{
+    struct asked *a = LIST_OWNER(m, struct asked, mail);
+    a->health_out = false;
+    end_admission(a->ops, a->health.ready ? 200 : 503, a->health.ready ? "ready" : a->health.why);
+    tell_drained(a->ops);
+}
+
+/* Thread: the proxy's loop. */
+static void deliver_admission(struct mail *m)
+{
+    struct asked *a = LIST_OWNER(m, struct asked, mail);
+    a->source->admission(a->source->ctx, &a->health);
+    m->deliver = admission_came;
+    tasks_post(tasks_of(a->ops), m);
+}
+
+static void ask_admission(struct ops *o)
+{
+    if (o->proxy.health_out) {
+        if (!o->admissions.patience.armed) admission_overdue(o);
+        return;
+    }
+    o->proxy.health_out = true;
+    o->proxy.mail.deliver = deliver_admission;
+    tasks_post(o->proxy.source->tasks, &o->proxy.mail);
+    timer_start(tasks_of(o), &o->admissions.patience, OPS_ADMISSION_MS);
 }
 
 /* --- metrics --- */
@@ -341,6 +384,18 @@ static void get_health(struct ops *o, struct http_call *call, bool ready)
     begin_look(o);
 }
 
+static void get_admission(struct ops *o, struct http_call *call)
+{
+    if (!o->proxy.source) {
+        http_reply_text(call, 404, "this process runs no proxy\n");
+    } else if (o->draining) {
+        http_reply_text(call, 503, "the process is stopping\n");
+    } else {
+        keep(o->admissions.calls, &o->admissions.count, call);
+        ask_admission(o);
+    }
+}
+
 static void get_metrics(struct ops *o, struct http_call *call)
 {
     if (o->draining) {
@@ -362,6 +417,7 @@ static void get(void *ctx, struct http_call *call, struct slice path)
     if (slice_eq(path, SLICE("/metrics"))) get_metrics(o, call);
     else if (slice_eq(path, SLICE("/healthz")) || slice_eq(path, SLICE("/livez")) || slice_eq(path, SLICE("/-/healthy"))) get_health(o, call, false);
     else if (slice_eq(path, SLICE("/readyz")) || slice_eq(path, SLICE("/-/ready"))) get_health(o, call, true);
+    else if (slice_eq(path, SLICE("/readyz/proxy"))) get_admission(o, call);
     else if (slice_eq(path, SLICE("/"))) http_reply(call, 200, "text/html; charset=utf-8", slice_text(front_page));
     else http_reply_text(call, 404, "not found; use /metrics, /healthz or /readyz\n");
 }
@@ -457,6 +513,7 @@ static err_t start(struct ops *o, const struct ops_options *options)
     if (e) return e;
     if (options->config->metrics.exporter != METRICS_DISABLE) measure_loops(o, options);
     timer_init(&o->looks.patience, look_impatient, o);
+    timer_init(&o->admissions.patience, admission_overdue, o);
     timer_init(&o->scrapes.patience, scrape_impatient, o);
     timer_init(&o->watchdog, feed_watchdog, o);
     notify_open(&o->notify);
@@ -485,6 +542,7 @@ err_t ops_new(const struct ops_options *options, struct ops **out)
     for (size_t i = 0; i < o->count; i++) {
         o->sources[i] = options->sources[i];
         o->asked[i] = (struct asked){.ops = o, .source = &o->sources[i], .scrape = {.page = METRIC_PAGE_EMPTY}};
+        if (o->sources[i].admission) o->proxy = o->asked[i];
     }
     err_t e = start(o, options);
     if (e) ops_free(o);
@@ -511,6 +569,7 @@ void ops_free(struct ops *o)
     }
     answer_all(o->live, &o->live_count, 503, "the process has stopped\n");
     answer_all(o->looks.calls, &o->looks.count, 503, "the process has stopped\n");
+    answer_all(o->admissions.calls, &o->admissions.count, 503, "the process has stopped\n");
     answer_all(o->scrapes.calls, &o->scrapes.count, 503, "the process has stopped\n");
     http_close(o->http);
     certificate_free(o->certificate);
@@ -518,6 +577,7 @@ void ops_free(struct ops *o)
     if (o->told) found_leave(o->told);
     if (o->loop) {
         timer_stop(tasks_of(o), &o->looks.patience);
+        timer_stop(tasks_of(o), &o->admissions.patience);
         timer_stop(tasks_of(o), &o->scrapes.patience);
         timer_stop(tasks_of(o), &o->watchdog);
     }

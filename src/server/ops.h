@@ -9,7 +9,7 @@
 #include "base/config/config.h"
 #include "os/scrape.h"
 
-enum { OPS_ASK_MS = 2000, OPS_SCRAPE_MS = 9000 };
+enum { OPS_ASK_MS = 2000, OPS_ADMISSION_MS = 1000, OPS_SCRAPE_MS = 9000 };
 
 struct ops;
 
@@ -20,6 +20,8 @@ struct ops_source {
     void (*scrape)(void *ctx, struct scrape *s);          /* fills in the page now or later, then scrape_done() */
     void (*health)(void *ctx, struct health *out);
     void *ctx;
+    /* Whether a balancer may send clients here (/readyz/proxy). Only the proxy has it. */
+    void (*admission)(void *ctx, struct health *out);
 };
 
 struct ops_options {

@@ -25,7 +25,8 @@ sim_workload(../mqtt/engine_hooks.c ../mqtt/run.c ../mqtt/schedule.c ../mqtt/sit
   mqtt_engine_replay_message mqtt_engine_route mqtt_engine_route_owned mqtt_engine_free
   mqtt_client_interrupted mqtt_lifetime_is_in_grace quota_try_mqtt)
 sim_workload(../recovery/bugs.c ../recovery/faults.c ../recovery/relay_host.c ../recovery/run.c
-  ../recovery/stock_clients.c WRAPS relay_pending_put_retry pace_is_slower pace_has_slower_requests)
+  ../recovery/stock_clients.c USES server
+  WRAPS relay_pending_put_retry pace_is_slower pace_has_slower_requests isolation_is_cut_off)
 
 # Servers
 sim_workload(cluster.c)

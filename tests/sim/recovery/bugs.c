@@ -1,5 +1,6 @@
 /* The planted bugs of the preset "recovery". */
 #include "failover/pace.h"
+#include "proxy/isolation/verdict.h"
 #include "rpc/relay_pending.h"
 #include "sim/model/workload.h"
 
@@ -7,6 +8,12 @@ __typeof__(relay_pending_put_retry) __real_relay_pending_put_retry, __wrap_relay
 __typeof__(pace_is_slower) __real_pace_is_slower, __wrap_pace_is_slower;
 __typeof__(pace_has_slower_requests) __real_pace_has_slower_requests,
     __wrap_pace_has_slower_requests;
+__typeof__(isolation_is_cut_off) __real_isolation_is_cut_off, __wrap_isolation_is_cut_off;
+
+bool __wrap_isolation_is_cut_off(const struct cluster_contact *contact)
+{
+    return !bug_is_planted("cut-proxy-keeps-clients") && __real_isolation_is_cut_off(contact);
+}
 
 void __wrap_relay_pending_put_retry(const struct pending_request *request, struct buf *out)
 {

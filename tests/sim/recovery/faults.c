@@ -59,7 +59,7 @@ static bool restart_follower(struct model *m, struct replica_group *g)
 static bool restart_proxy(struct model *m, struct replica_group *g)
 {
     (void)g;
-    recovery_of(m)->relay = relay_host_start(m, recovery_of(m)->relay);
+    recovery_of(m)->relay = relay_host_start(m, GROUP_PROXY_IP, recovery_of(m)->relay);
     return true;
 }
 
@@ -108,6 +108,18 @@ static bool cut_proxy(struct model *m, struct replica_group *g)
 {
     (void)g;
     cut_leader(m, GROUP_PROXY_IP, model_draw(m, 2));
+    return expect(m, STAYS_AS_IT_IS);
+}
+
+/* Its clients still reach it. */
+static bool isolate_proxy(struct model *m, struct replica_group *g)
+{
+    recovery_of(m)->is_relay_cut = true;
+    sim_partition(m->sim, GROUP_PROXY_IP, GROUP_NAMESRV_IP, LASTING_MS);
+    EACH_HOST(g, h)
+    {
+        sim_partition(m->sim, GROUP_PROXY_IP, h->ip, LASTING_MS);
+    }
     return expect(m, STAYS_AS_IT_IS);
 }
 
@@ -206,6 +218,7 @@ const struct fault recovery_faults[] = {
     {"cut-etcd", 1, cut_etcd},
     {"cut-followers", 2, cut_followers},
     {"cut-proxy", 1, cut_proxy},
+    {"isolate-proxy", 2, isolate_proxy},
     {"slow-leader-disk", 2, slow_leader_disk},
     {"slow-leader-link", 2, slow_leader_link},
     {"slow-follower-disk", 2, slow_follower_disk},

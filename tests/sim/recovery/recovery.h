@@ -6,8 +6,9 @@
 #include "sim/model/model.h"
 
 #define RELAY_ADDRESS GROUP_PROXY_IP ":8080"
+#define SPARE_RELAY_IP "10.0.2.2"
 
-enum { RESUME_MS = 5000, DROP_MS = 10000, HANDOVER_MS = 45000 };
+enum { RESUME_MS = 5000, MOVE_MS = 10000, DROP_MS = 10000, HANDOVER_MS = 45000 };
 enum { QUICK_MS = 200, SEND_GAP_MS = 500, LARGE_BODY_BYTES = 2000, HUGE_BODY_BYTES = 12000 };
 
 /* What the group must do about a fault. */
@@ -29,7 +30,8 @@ struct episode {
 };
 
 struct recovery {
-    struct relay_host *relay;
+    struct relay_host *relay, *spare;
+    bool is_relay_cut; /* It may send its clients away from now on. */
     struct stock_clients *clients;
     struct episode episode;
     int32_t epoch;
@@ -43,7 +45,8 @@ static inline struct recovery *recovery_of(struct model *m)
 
 /* relay_host.c */
 /* Starts a proxy's remoting port. `former`, if any, stops as planned, and is freed with it. */
-struct relay_host *relay_host_start(struct model *m, struct relay_host *former);
+struct relay_host *relay_host_start(struct model *m, const char *ip, struct relay_host *former);
+bool relay_host_is_open(const struct relay_host *host);
 void relay_host_free(struct relay_host *host);
 
 /* stock_clients.c */

@@ -107,7 +107,8 @@ static void start_servers(struct model *m, struct recovery *r)
     model_run_for(m, WARM_UP_MS);
     const struct history_topic *topic = &m->history.topics[TOPIC_FIFO];
     command_run(m, "topic create %s %s", topic->name, topic->options);
-    r->relay = relay_host_start(m, NULL);
+    r->relay = relay_host_start(m, GROUP_PROXY_IP, NULL);
+    r->spare = relay_host_start(m, SPARE_RELAY_IP, NULL);
     model_run_for(m, WARM_UP_MS);
 }
 
@@ -125,10 +126,12 @@ static void run(struct model *m)
     m->is_sending = false;
     model_run_for(m, RESUME_MS);
     history_misses_message(&m->history, true);
+    if (!relay_host_is_open(r->relay)) ledger_fail(m->ledger, "stuck: the proxy stays closed");
     model_count(m, "sends acknowledged", m->history.acknowledged);
     model_count(m, "simulated seconds", (int)(sim_now_ms(m->sim) / 1000));
     stock_clients_free(r->clients);
     relay_host_free(r->relay);
+    relay_host_free(r->spare);
 }
 
 static void step(struct model *m, void *state)
@@ -140,6 +143,7 @@ static void step(struct model *m, void *state)
 
 static const struct planted_bug bugs[] = {
     {"pulls-unanswered", "recovery", "paused:"},
+    {"cut-proxy-keeps-clients", "recovery", "paused:"},
     {"follower-not-spared", "recovery", "delayed:"},
     {"own-link-not-blamed", "recovery", "kept:"},
     {"own-link-always-blamed", "recovery", "moved:"},

@@ -41,7 +41,7 @@ struct stock_clients {
     struct loop *loop;
     struct slice topic;
     struct rpc_peer *producer;
-    bool has_master;
+    bool has_master, has_moved;
     int64_t poll_ms, send_ms; /* when each is due */
     int64_t trying_ms;        /* The first try of the current message; 0: there is none. */
     struct send *in_flight;
@@ -285,10 +285,37 @@ static void step_consumer(struct orderly_consumer *c)
 
 /* --- all of them --- */
 
+static int bound_ms(const struct stock_clients *all)
+{
+    return recovery_of(all->model)->is_relay_cut ? MOVE_MS : RESUME_MS;
+}
+
 /* The next check would come after the bound. */
 static bool is_overdue(const struct stock_clients *all, int64_t first_try_ms)
 {
-    return now(all) + STEP_MS - first_try_ms > RESUME_MS;
+    return now(all) + STEP_MS - first_try_ms > bound_ms(all);
+}
+
+/* A balancer gives the spare proxy to a client whose connection has ended. */
+static void move_to_spare(struct stock_clients *all, struct rpc_peer **peer)
+{
+    struct rpc_options options = rpc_options_default();
+    rpc_peer_free(*peer);
+    *peer = rpc_peer_new(all->loop, SLICE(SPARE_RELAY_IP ":8080"), NULL, &options);
+}
+
+static void follow_balancer(struct stock_clients *all)
+{
+    const struct recovery *r = recovery_of(all->model);
+    if (all->has_moved || !r->is_relay_cut || relay_host_is_open(r->relay)) return;
+    bool is_connected = rpc_peer_conn_id(all->producer);
+    for (int i = 0; i < CONSUMERS; i++)
+        is_connected |= rpc_peer_conn_id(all->consumers[i].peer) != 0;
+    if (is_connected) return;
+    all->has_moved = true;
+    move_to_spare(all, &all->producer);
+    for (int i = 0; i < CONSUMERS; i++)
+        move_to_spare(all, &all->consumers[i].peer);
 }
 
 static void check_deliveries(struct orderly_consumer *c)
@@ -300,7 +327,7 @@ static void check_deliveries(struct orderly_consumer *c)
         if (!s->is_acknowledged || s->is_consumed[c->reader]) continue;
         if (is_overdue(c->all, c->all->first_try_ms[c->delivered]))
             ledger_fail(m->ledger, "paused: %.*s lacks message %s %d ms after its first try",
-                        SLICE_ARG(group_of(c)), s->id, RESUME_MS);
+                        SLICE_ARG(group_of(c)), s->id, bound_ms(c->all));
         return;
     }
 }
@@ -308,7 +335,8 @@ static void check_deliveries(struct orderly_consumer *c)
 void stock_clients_step(struct stock_clients *all)
 {
     if (all->trying_ms && is_overdue(all, all->trying_ms))
-        ledger_fail(all->model->ledger, "paused: no send has succeeded for %d ms", RESUME_MS);
+        ledger_fail(all->model->ledger, "paused: no send has succeeded for %d ms", bound_ms(all));
+    follow_balancer(all);
     if (now(all) >= all->poll_ms) poll_route(all);
     bool has_message = all->model->is_sending || all->trying_ms;
     if (has_message && !all->in_flight && now(all) >= all->send_ms) send_next(all);
