@@ -64,7 +64,8 @@ find_peer() {
     peer='' members=''
 }
 
-# member_field HOST NUMBER: 1 is the id, 3 the name, and 5 the client URL, which a first start sets.
+# member_field HOST NUMBER: 1 is the id, 3 the name, 5 the client URL, which a first start sets,
+# and 6 whether it is a learner.
 member_field() {
     echo "$members" | awk -F ', ' -v url="https://$1:2480" -v at="$2" '$4 == url { print $at }'
 }
@@ -113,26 +114,144 @@ has_stale_id() {
         ! within 15 on_own_member etcd_has_majority
 }
 
+is_learner() { [ "$(member_field "$host" 6)" = true ]; }
+has_member_data() { [ -d "$etcd_data/member/wal" ]; }
+
+# A founder is in etcd's first list of members, and keeps that id until it has started once.
+is_awaited_founder() {
+    is_among "$host" "$founders" &&
+        { [ -z "$peer" ] || { [ -n "$(member_field "$host" 3)" ] && ! is_learner; }; }
+}
+
+needs_new_member() {
+    [ -n "$peer" ] || return 1
+    if [ -n "$(member_field "$host" 5)" ]; then
+        ! has_member_data || $is_foreign
+    else
+        ! is_awaited_founder
+    fi
+}
+
+# A founder without a majority answers only on its peer port, which etcdctl cannot ask.
+minor_version_on() {
+    if [ -n "$peer" ]; then
+        (asked=$1 && etcd_root --command-timeout 3s endpoint status) | cut -d , -f 3
+    elif command -v curl > /dev/null; then
+        curl -q -s --http1.1 -m 3 --noproxy '*' --cacert "$here/ca.crt" --cert "$here/host.crt" \
+            --key "$here/host.key" "https://$1:2480/version" | cut -d , -f 1
+    fi 2> /dev/null | sed -n 's/^[^0-9]*3\.\([0-9]*\)\..*/\1/p'
+}
+
+refuse_version() {
+    fail "$etcd has version 3.$own_minor, and cannot join the other hosts' etcd 3.$1. Nothing was changed." \
+        "Give this host etcd 3.$1, and run this again. Debian 12 has 3.4, Debian 13 has 3.5, and" \
+        "Skylark's tarball has its own. To upgrade etcd, take all hosts through each minor version."
+}
+
+# etcd lets no member join that is older than all others. It does let 3.6 join members of 3.4,
+# which then crash on its first entry in their log, at each start.
+check_etcd_version() {
+    own_minor=$("$etcd" --version 2>&1 | sed -n 's/^etcd Version: 3\.\([0-9]*\)\..*/\1/p')
+    minors=$(for one in $hosts; do [ "$one" = "$host" ] || minor_version_on "$one"; done | sort -n)
+    [ -n "$own_minor" ] && [ -n "$minors" ] || return 0
+    oldest=$(echo "$minors" | head -n 1) latest=$(echo "$minors" | tail -n 1)
+    [ "$own_minor" -le $((oldest + 1)) ] || refuse_version "$oldest"
+    [ "$own_minor" -ge $((latest - 1)) ] || refuse_version "$latest"
+    [ "$own_minor" -ge "$oldest" ] || ! needs_new_member || refuse_version "$oldest"
+}
+
+# Prints the last line in which etcd has given up since $etcd_started, or else has refused a peer.
+etcd_complaint() {
+    journalctl --no-pager -o cat -u skylark-etcd --since "$etcd_started" > "$work/etcd.log" 2>&1
+    for pattern in '"level":"(fatal|panic)"|^panic: |^flag provided' '"rejected connection' '"error":'; do
+        grep -E "$pattern" "$work/etcd.log" | tail -n 1 | sed 's/,"stacktrace":.*/}/' | grep . && return
+    done
+    tail -n 1 "$work/etcd.log"
+}
+
+etcd_pid() { systemctl show -p MainPID skylark-etcd | cut -d= -f2; }
+
+# systemd restarts a failing etcd for ever, so the unit is active now and then.
+check_etcd_runs() {
+    pid=$(etcd_pid)
+    sleep 3
+    [ "$pid" != 0 ] && [ "$pid" = "$(etcd_pid)" ] && return
+    fail "etcd does not run on $host. It says:" "$(etcd_complaint)" "Its log: journalctl -u skylark-etcd"
+}
+
+show_etcd_rejection() {
+    etcd_complaint | sed -n '/"rejected connection/s/^/The last connection that etcd has refused: /p'
+}
+
+# With logins, only the leader of an older etcd accepts a promotion, so each member is asked.
+try_promotion() {
+    for voter in $hosts; do
+        [ "$voter" = "$host" ] || [ -z "$(member_field "$voter" 5)" ] ||
+            ! (asked=$voter && try_member_change promote "$(member_field "$host" 1)") || return 0
+    done
+    listed=$(etcd_root member list 2> /dev/null) && members=$listed && ! is_learner
+}
+
+# A learner does not count for the majority, so the cluster can lose a host at each step.
+promote_or_remove() {
+    within 30 try_promotion && return
+    complaint=$(etcd_complaint)
+    reset_member
+    remove_member "$host"
+    fail "etcd on $host has not caught up with the other hosts, and was removed from their cluster. It says:" \
+        "$complaint" "Correct that, check that ports 2479 and 2480 are open between the hosts, and run this again."
+}
+
 # A member that has lost its data, or was removed, needs a new id.
 enter_etcd() {
     for one in $retired; do remove_member "$one"; done
     [ -z "$peer" ] || [ -n "$(member_field "$host" 1)" ] || reset_member
-    if [ -d "$etcd_data/member/wal" ]; then
+    if has_member_data; then
         [ -f "$etc/etcd.env" ] || write_etcd_start existing "$hosts"
-        has_stale_id || return 0
+        ! is_learner && has_stale_id || return 0
         reset_member
     fi
     [ -z "$(member_field "$host" 5)" ] || remove_member "$host"
-    if is_among "$host" "$founders" && { [ -z "$peer" ] || [ -n "$(member_field "$host" 3)" ]; }; then
+    if is_awaited_founder; then
         write_etcd_start new "$founders"
         return
     fi
-    [ -n "$(member_field "$host" 1)" ] || change_member add "$host" --peer-urls "https://$host:2480"
+    # An earlier install may have left a voting member that has never started.
+    systemctl stop skylark-etcd
+    remove_member "$host"
+    change_member add "$host" --learner --peer-urls "https://$host:2480"
     write_etcd_start existing "$(echo "$members" | sed 's|.*https://\([^:]*\):2480.*|\1|')"
 }
 
+can_spare_member() {
+    on_own_member etcd_has_majority || return 0
+    working=0
+    for voter in $hosts; do
+        [ "$voter" = "$host" ] || ! (asked=$voter && etcd_has_majority) || working=$((working + 1))
+    done
+    [ $((2 * working)) -gt "$(echo "$members" | grep -c ', false$')" ]
+}
+
+# $etc/etcd.unit is the unit with which the member was last started.
+apply_etcd_unit() {
+    if [ "$(etcd_pid)" = 0 ]; then
+        systemctl start skylark-etcd
+    elif cmp -s "$units/skylark-etcd.service" "$etc/etcd.unit"; then
+        return
+    elif can_spare_member; then
+        systemctl restart skylark-etcd
+        [ -z "$peer" ] || within 20 on_own_member etcd_has_majority || true
+    else
+        echo "etcd keeps its old options, because the cluster cannot spare it. Run this again later."
+        return
+    fi
+    put "$units/skylark-etcd.service" "$etc/etcd.unit" 600
+}
+
 start_etcd() {
+    etcd_started=$(date '+%F %T')
     [ -z "$peer" ] || within 10 etcd_ensure put /skylark-init/revision "$revision"
     enter_etcd
-    systemctl start skylark-etcd
+    apply_etcd_unit
+    ! is_learner || promote_or_remove
 }
