@@ -40,7 +40,8 @@ static void count_consumers(struct diagnosis *diagnosis)
         if (diagnosis->scope.class && member->class_id != diagnosis->scope.class_id) continue;
         if (members_is_alias(member) || !member_takes_queues(member)) continue;
         const struct client *same = map_put(&by_id, slice_text(member->client->id), member->client);
-        if (!same) continue;
+        if (!same || survey_is_leftover(diagnosis->survey, same->conn)) continue;
+        if (survey_is_leftover(diagnosis->survey, member->client->conn)) continue;
         pair[0] = same;
         pair[1] = member->client;
         duplicates++;

@@ -146,6 +146,7 @@ void diagnosis_run(struct diagnosis *diagnosis);
 static inline bool diagnosis_covers(const struct diagnosis *diagnosis,
                                     const struct surveyed_consumer *consumer)
 {
+    if (consumer->is_leftover) return false;
     return !diagnosis->scope.class || consumer->class_id == diagnosis->scope.class_id;
 }
 

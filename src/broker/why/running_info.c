@@ -116,6 +116,11 @@ err_t running_info_read(struct slice body, struct surveyed_consumer *consumer)
     err_t error = bean_decode(&client_running_bean, body, &arena, "running info", &info);
     if (!error) {
         consumer->answered = true;
+        slice_to_i64(running_info_property(&info, "PROP_CONSUMER_START_TIMESTAMP"),
+                     &consumer->started_ms);
+        consumer->is_leftover = survey_has_answer_of(consumer);
+    }
+    if (!error && !consumer->is_leftover) {
         read_properties(&info, consumer);
         consumer_settings_read(&info, consumer);
         for (size_t i = 0; i < info.queues.count; i++) {

@@ -71,9 +71,35 @@ static void discard(void *value)
     free_if_unused(survey);
 }
 
+bool survey_has_answer_of(const struct surveyed_consumer *consumer)
+{
+    const struct survey *survey = consumer->survey;
+    if (consumer->answered && !consumer->started_ms) return false;
+    for (size_t i = 0; i < survey->consumer_count; i++) {
+        const struct surveyed_consumer *other = &survey->consumers[i];
+        if (other == consumer || !other->answered || other->is_leftover) continue;
+        if (consumer->answered && other->started_ms != consumer->started_ms) continue;
+        if (slice_eq(other->client_id, consumer->client_id)) return true;
+    }
+    return false;
+}
+
+bool survey_is_leftover(const struct survey *survey, const struct rpc_conn *conn)
+{
+    for (size_t i = 0; survey && i < survey->consumer_count; i++) {
+        const struct surveyed_consumer *consumer = &survey->consumers[i];
+        if (consumer->conn_id == rpc_conn_id(conn)) return consumer->is_leftover;
+    }
+    return false;
+}
+
 static void finish(struct survey *survey)
 {
     struct broker *broker = survey->broker;
+    for (size_t i = 0; i < survey->consumer_count; i++) {
+        struct surveyed_consumer *consumer = &survey->consumers[i];
+        if (!consumer->answered) consumer->is_leftover = survey_has_answer_of(consumer);
+    }
     survey->finished = true;
     timer_stop(broker->tasks, &survey->turn);
     map_remove(&feature_surveys(broker)->running, survey->group);

@@ -28,7 +28,10 @@ struct surveyed_consumer {
     uint64_t conn_id;
     uint64_t class_id;
     struct slice client_id;
+    int64_t started_ms; /* by the consumer's own clock; 0 if it is unknown */
     bool answered;
+    /* The consumer has answered on another connection, as after a move to another proxy. */
+    bool is_leftover;
     bool lists_queues; /* its running info has all the queues that it pulls */
     bool pushes;
     bool orderly;
@@ -105,5 +108,12 @@ const struct survey *survey_find(const struct broker *broker, struct slice group
 /* Returns whether the survey asked exactly the members that take queues now. If not, a rebalance
  * has made the queues in it obsolete. */
 bool survey_is_current(const struct survey *survey, const struct member_group *members);
+
+/* Returns whether the survey, which may be NULL, has found this connection to be a leftover. */
+bool survey_is_leftover(const struct survey *survey, const struct rpc_conn *conn);
+
+/* Returns whether the consumer has answered on another connection. Two consumers with one client id
+ * differ in their start times; a connection that gives no answer cannot show that. */
+bool survey_has_answer_of(const struct surveyed_consumer *consumer);
 
 #endif

@@ -566,6 +566,23 @@ TEST(diagnosis, two_processes_with_one_client_id_count_as_one_consumer)
     end(&scene);
 }
 
+TEST(diagnosis, a_consumer_that_has_moved_to_another_proxy_is_no_duplicate)
+{
+    for (int is_dead = 0; is_dead < 2; is_dead++) {
+        struct scene scene;
+        begin(&scene, 1, 0);
+        for (int i = 0; i < 2; i++) {
+            struct consumer *connection = join(&scene, "172.17.0.1@1");
+            set_property(connection, "PROP_CONSUMER_START_TIMESTAMP", "1700000000000");
+            take_queue(&scene, connection, 0);
+        }
+        scene.consumers[0].silent = is_dead;
+        expect_group(&scene, "");
+        expect_causes(&scene, "");
+        end(&scene);
+    }
+}
+
 static void update_topic(struct scene *scene, int32_t read_queues, int32_t write_queues,
                          int32_t perm)
 {
