@@ -28,6 +28,7 @@ struct contact {
     struct rpc_peer *peer;
     bool has_answered;
     bool is_given_up;           /* It has used up a deadline, so its requests fail at once. */
+    int64_t unanswered_ms;      /* How long it was awaited in vain under admin_limit_first_wait(). */
 };
 
 /* A request under way. Off the list: nobody waits for it any more. */
@@ -76,6 +77,7 @@ struct admin {
     struct timer deadline, pause;
     size_t counted_bytes;       /* of replies, against the memory budget */
     bool expired, is_extended;
+    int64_t first_wait_ms;      /* see admin_limit_first_wait(); 0: no limit */
     struct missing missing;
     struct frame_field why_user[2];
     size_t why_user_count;
@@ -134,9 +136,9 @@ bool admin_is_silence(err_t e)
     return c == ERR_TIMEOUT || c == ERR_CLOSED || c == ERR_NETWORK || c == ERR_ADDRESS;
 }
 
-static err_t too_late(const struct admin *a, struct slice address)
+static err_t no_answer(struct slice address, int64_t waited_ms)
 {
-    return err_new(ERR_TIMEOUT, "%.*s: no answer within %lld ms", SLICE_ARG(address), (long long)a->options.timeout_ms);
+    return err_new(ERR_TIMEOUT, "%.*s: no answer within %lld ms", SLICE_ARG(address), (long long)waited_ms);
 }
 
 /* Returns whether a failure of this request makes its server a missing one. */
@@ -181,7 +183,7 @@ static void on_deadline(void *ctx)
         struct asking *q = LIST_OWNER(list_first(&late), struct asking, node);
         list_remove(&q->node);
         if (q->heard) *q->heard = (struct heard){.code = -1};
-        end_request(q, too_late(a, q->address), (struct slice){NULL, 0});
+        end_request(q, no_answer(q->address, a->options.timeout_ms), (struct slice){NULL, 0});
     }
 }
 
@@ -234,8 +236,12 @@ void admin_begin(struct admin *a, admin_done *done, void *ctx)
     a->done = done;
     a->ctx = ctx;
     missing_done(&a->missing);
+    a->first_wait_ms = 0;
+    LIST_EACH(&a->contacts, node) LIST_OWNER(node, struct contact, node)->unanswered_ms = 0;
     admin_renew_deadline(a);
 }
+
+void admin_limit_first_wait(struct admin *a, int64_t ms) { a->first_wait_ms = ms; }
 
 void admin_restart_deadline(struct admin *a)
 {
@@ -547,9 +553,42 @@ static void on_timeout(void *ctx)
     if (!list_linked(&q->node)) return;
     list_remove(&q->node);
     if (q->heard) *q->heard = (struct heard){.code = -1};
-    err_t e = err_new(ERR_TIMEOUT, "%.*s: no answer within %lld ms", SLICE_ARG(q->address),
-                      (long long)q->timeout_ms);
-    end_request(q, e, (struct slice){NULL, 0});
+    if (q->admin->first_wait_ms && !q->contact->has_answered) q->contact->unanswered_ms = q->timeout_ms;
+    end_request(q, no_answer(q->address, q->timeout_ms), (struct slice){NULL, 0});
+}
+
+static struct slice host_of(struct slice address)
+{
+    while (address.n && address.p[--address.n] != ':') continue;
+    return address;
+}
+
+/* Returns whether a server on the same host was awaited in vain, and none there has answered. */
+static bool is_host_silent(struct admin *a, struct slice address)
+{
+    bool is_silent = false;
+    LIST_EACH(&a->contacts, node) {
+        const struct contact *c = LIST_OWNER(node, struct contact, node);
+        if (!slice_eq(host_of(slice_text(c->address)), host_of(address))) continue;
+        if (c->has_answered) return false;
+        is_silent |= c->unanswered_ms > 0;
+    }
+    return is_silent;
+}
+
+/* Only one process of a silent host may be frozen, so the others still get a short time. */
+int64_t admin_shorten_for_silent_host(struct admin *a, struct slice address, int64_t timeout_ms)
+{
+    enum { SILENT_HOST_DIVISOR = 8 };
+    int64_t short_ms = a->first_wait_ms / SILENT_HOST_DIVISOR;
+    return short_ms && short_ms < timeout_ms && is_host_silent(a, address) ? short_ms : timeout_ms;
+}
+
+static int64_t choose_timeout_ms(struct admin *a, const struct contact *c, const struct request *r)
+{
+    if (!a->first_wait_ms || c->has_answered || r->grpc_path) return r->timeout_ms;
+    int64_t limit_ms = admin_shorten_for_silent_host(a, slice_text(c->address), a->first_wait_ms);
+    return r->timeout_ms && r->timeout_ms < limit_ms ? r->timeout_ms : limit_ms;
 }
 
 void admin_ask(struct admin *a, struct slice address, const struct request *r, answered *done, void *ctx)
@@ -558,9 +597,10 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
     struct asking asking = {.admin = a, .address = arena_copy(&a->jobs, address), .done = done, .ctx = ctx};
     asking.contact = contact(a, address, r->as ? r->as : &a->options.credentials);
     asking.code = r->code;
-    if (a->expired || asking.contact->is_given_up) {
+    int64_t unanswered_ms = asking.contact->has_answered ? 0 : asking.contact->unanswered_ms;
+    if (a->expired || asking.contact->is_given_up || unanswered_ms) {
         if (r->heard) *r->heard = (struct heard){.code = -1};
-        end_request(&asking, too_late(a, address), (struct slice){NULL, 0});
+        end_request(&asking, no_answer(address, unanswered_ms ?: a->options.timeout_ms), (struct slice){NULL, 0});
         return;
     }
     struct asking *q = must_alloc(sizeof *q);
@@ -570,7 +610,7 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
     q->extra = r->extra;
     q->extra_count = r->extra_count;
     q->tasks = rpc_tasks(a->options.loop);
-    q->timeout_ms = r->timeout_ms;
+    q->timeout_ms = choose_timeout_ms(a, q->contact, r);
     timer_init(&q->timeout, on_timeout, q);
     list_add(&a->asking, &q->node);
     if (r->grpc_path) {

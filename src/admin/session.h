@@ -62,6 +62,11 @@ void admin_begin(struct admin *a, admin_done *done, void *ctx);
 void admin_restart_deadline(struct admin *a);
 /* Does so even if it is late, for an operation that outlasts silent servers. */
 void admin_renew_deadline(struct admin *a);
+/* For the rest of the operation: a server that has never answered is awaited only once, and for at
+ * most `ms`. Its later requests fail at once, and other servers of a silent host get less time. */
+void admin_limit_first_wait(struct admin *a, int64_t ms);
+/* Returns that shorter time if the host of `address` is silent, and else `timeout_ms`. */
+int64_t admin_shorten_for_silent_host(struct admin *a, struct slice address, int64_t timeout_ms);
 /* Ends it. Takes e. */
 void admin_end(struct admin *a, err_t e);
 /* Whether its deadline has passed: all requests fail from then on. */

@@ -18,6 +18,7 @@ room(failover
     election.c
     etcd_members.c
     failover.c
+    fitness.c
     follower.c
     founding.c
     front.c

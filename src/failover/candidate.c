@@ -11,6 +11,8 @@
 /* A replica with the longest log and a failing disk must not depose its successors for ever. */
 enum { OVERRULED_EPOCHS_MAX = 3 };
 
+enum { YIELD_SILENCES = 2 };
+
 static struct replica_log own_log(const struct failover *node)
 {
     return (struct replica_log){&node->epochs, store_log_max(node->store),
@@ -79,9 +81,20 @@ static void offer_log(struct failover *node, const struct group_member *self)
     }
 }
 
+/* F17. The other replica cannot stand without etcd either, so only time with etcd counts. */
+static bool yields_to_fitter_member(struct failover *node)
+{
+    struct detector *detector = &node->detector;
+    if (!election_has_fitter_member(&node->view.record, node->id, node->lacks)) return false;
+    if (!detector->yield_until_ms || !node->view.reachable)
+        detector->yield_until_ms = node_now(node) + YIELD_SILENCES * node->silence_ms;
+    return node_now(node) < detector->yield_until_ms;
+}
+
 void candidate_stand(struct failover *node, const struct group_member *self)
 {
-    if (!may_swap(node) || node_now(node) < node->detector.elect_ms) return;
+    if (node_now(node) < node->detector.elect_ms || yields_to_fitter_member(node)) return;
+    if (!may_swap(node)) return;
     if (self->in_sync && !candidate_is_outdated(node))
         stand(node);
     else

@@ -88,6 +88,12 @@ static err_t check_election(struct failover *node, int64_t id)
     return NULL;
 }
 
+static err_t begin_transfer(struct failover *node, int64_t id)
+{
+    err_t e = fitness_check_successor(node, id);
+    return e ? e : transfer_begin(node, id);
+}
+
 static err_t begin(struct failover *node, enum command_kind kind, int64_t id)
 {
     if (node->command.call || node->stop.stage) {
@@ -100,14 +106,14 @@ static err_t begin(struct failover *node, enum command_kind kind, int64_t id)
     if (elects(kind)) return check_election(node, id);
     if (!node->broker) return err_new(ERR_REFUSED, "this replica is not the leader");
     if (node->view.stale) return err_new(ERR_REFUSED, "%s", node->view.trouble);
-    if (kind == COMMAND_TRANSFER && id < 0) return transfer_begin(node, id);
+    if (kind == COMMAND_TRANSFER && id < 0) return begin_transfer(node, id);
     if (!group_member_by_id(&node->view.record, id)) {
         return err_new(ERR_REFUSED,
                        "the group has no replica %" PRId64 "; a new one joins by itself when it "
                        "starts with the same brokerName and etcdEndpoints",
                        id);
     }
-    if (kind == COMMAND_TRANSFER && id != node->id) return transfer_begin(node, id);
+    if (kind == COMMAND_TRANSFER && id != node->id) return begin_transfer(node, id);
     return kind == COMMAND_REMOVE ? check_removal(node, id) : NULL;
 }
 

@@ -15,6 +15,7 @@ struct detector {
     bool leader_failed;      /* Reason enough for an election. */
     int64_t connect_ms;      /* No attempt before. */
     int64_t elect_ms;        /* No election before. */
+    int64_t yield_until_ms;  /* A fitter replica may stand until then; 0: it is not awaited yet. */
     int32_t corrupt_streams; /* in a row, without progress */
     int64_t corrupt_at;      /* the log's end at the last one */
 };

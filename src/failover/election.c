@@ -74,3 +74,21 @@ const struct group_member *election_best_offer(const struct group_record *record
     }
     return has_restored ? best : NULL;
 }
+
+/* A leader without space takes no sends, which is worse than one without the tier. */
+static int rank_lacks(struct member_lacks lacks)
+{
+    return 2 * lacks.space + lacks.tier;
+}
+
+bool election_has_fitter_member(const struct group_record *record, int64_t own_id,
+                                struct member_lacks own)
+{
+    for (size_t i = 0; i < record->count; i++) {
+        const struct group_member *other = &record->members[i];
+        /* The recorded leader is the one that has failed. */
+        if (!other->in_sync || other->id == own_id || other->id == record->leader_id) continue;
+        if (rank_lacks(other->lacks) < rank_lacks(own)) return true;
+    }
+    return false;
+}

@@ -37,4 +37,8 @@ bool election_wants_offer(const struct group_record *record, const struct group_
  * restored, or else NULL. */
 const struct group_member *election_best_offer(const struct group_record *record);
 
+/* Returns whether another member of the in-sync set lacks less than `own`, and may stand (F17). */
+bool election_has_fitter_member(const struct group_record *record, int64_t own_id,
+                                struct member_lacks own);
+
 #endif

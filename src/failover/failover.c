@@ -240,6 +240,7 @@ static void step(void *ctx)
         step_removed(node);
         return;
     }
+    fitness_step(node);
     founding_step(node);
     membership_answer_probe(node);
     if (node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING) leader_step(node);
@@ -250,7 +251,7 @@ static void step(void *ctx)
     steer_registration(node);
     repair_step(node);
     restored_store_step(node);
-    if (is_calm(node)) membership_record_zone(node);
+    if (is_calm(node)) membership_correct_entry(node);
     record_view_poll(node, poll_period_ms(node));
     record_view_check_writes(node);
     stop_step(node);

@@ -46,7 +46,7 @@ static void on_streaming(void *ctx)
     follower->streaming = true;
     candidate_note_current(node, receiver_leader_offset(follower->receiver));
     node->detector.leader_failed = follower->diverged = false;
-    node->detector.elect_ms = 0;
+    node->detector.elect_ms = node->detector.yield_until_ms = 0;
     follower->trouble[0] = node->trouble[0] = 0;
     node_wake(node);
 }

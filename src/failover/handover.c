@@ -9,6 +9,8 @@ enum {
     SLOW_MS = 15000, /* after it was found to be slow */
     /* Longer than replicas take to agree that the name servers are down, or back. */
     UNREGISTERED_MS = 25000,
+    /* Longer than a follower takes to record that it lacks the tier too. */
+    WITHOUT_TIER_MS = 3000,
     /* The fault may come with the role, as a disk that consumers keep busy does. */
     SLOW_PAUSE_MS = 3600000,
     UNREGISTERED_PAUSE_MS = 300000,
@@ -49,14 +51,19 @@ void handover_step(struct failover *node)
     const struct peer *next = in_sync_set_successor(set);
     bool is_registered = broker_reaches_name_server(node->broker);
     bool has_successor = next && next->is_registered;
-    bool is_slow = has_successor && (set->has_slow_link || !next->pace.is_slow) &&
-                   in_sync_set_can_spare_leader(set);
+    bool would_hand_back = has_successor && next->lacks_tier && !node->lacks.tier;
+    bool is_unfit = has_successor && node->lacks.tier && !next->lacks_tier;
+    bool is_slow = has_successor && !would_hand_back &&
+                   (set->has_slow_link || !next->pace.is_slow) && in_sync_set_can_spare_leader(set);
     /* A replica counts as slow for a while after it was, which is no reason to move. */
     const struct pace *pace = is_slow && set->has_slow_link ? &next->pace : &set->pace;
     bool is_still_slow = node_now(node) - pace->was_slow_ms < PACE_WINDOW_MS;
     if (is_due(node, &node->unregistered, has_successor && !is_registered, UNREGISTERED_MS)) {
         hand_over(node, &node->unregistered, UNREGISTERED_PAUSE_MS,
                   "this leader cannot register with any name server, and that replica can");
+    } else if (is_due(node, &node->without_tier, is_unfit, WITHOUT_TIER_MS)) {
+        hand_over(node, &node->without_tier, 0,
+                  "this leader cannot read its group's tier and backup, and that replica can");
     } else if (is_due(node, &node->slow, is_slow, SLOW_MS) && is_still_slow) {
         hand_over(node, &node->slow, SLOW_PAUSE_MS,
                   set->has_slow_link

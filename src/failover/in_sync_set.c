@@ -28,6 +28,7 @@ bool in_sync_set_load(struct in_sync_set *set, const struct group_record *record
         changed |= known && peer.recorded != member->in_sync;
         peer.recorded = member->in_sync;
         peer.removed = member->removed;
+        peer.lacks_tier = member->lacks.tier;
         memcpy(peer.zone, member->zone, sizeof peer.zone);
         /* A swap cannot take effect once the value that it expects is gone (F1). */
         if (record->version != set->uncertain_version) peer.uncertain = false;
@@ -341,6 +342,7 @@ static bool is_better(const struct in_sync_set *set, const struct peer *peer,
 {
     if (peer->lacks_space != than->lacks_space) return than->lacks_space;
     if (peer->is_registered != than->is_registered) return peer->is_registered;
+    if (peer->lacks_tier != than->lacks_tier) return than->lacks_tier;
     if (peer->pace.is_slow != than->pace.is_slow) return than->pace.is_slow;
     if (is_newcomer(set, peer) != is_newcomer(set, than)) return is_newcomer(set, than);
     return peer->offset > than->offset;

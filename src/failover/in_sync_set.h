@@ -29,6 +29,7 @@ struct peer {
     bool told_slow;      /* The log says that it lags. */
     bool has_delayed;    /* It is slow, and was so while sends waited for it. */
     bool lacks_space;
+    bool lacks_tier; /* as in the record */
     bool is_registered;
     bool is_after_0_3_0; /* It was registered at some time in this epoch. */
     bool told_too_old;

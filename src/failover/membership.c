@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 /* A running replica reads its record once a second. */
-enum { PROBE_MS = 3000, ZONE_RETRY_MS = 500 };
+enum { PROBE_MS = 3000, CORRECTION_MS = 500 };
 
 /* --- the identity --- */
 
@@ -98,6 +98,7 @@ struct group_member *membership_enter(struct failover *node, struct group_record
     snprintf(self->address, sizeof self->address, "%s", node->address);
     snprintf(self->ha_address, sizeof self->ha_address, "%s", node->ha_address);
     snprintf(self->zone, sizeof self->zone, "%s", own_zone(node));
+    self->lacks = node->lacks;
     return self;
 }
 
@@ -174,11 +175,13 @@ void membership_answer_probe(struct failover *node)
     if (is_here(node, self) && self->probe % 2 && may_swap(node)) advance_probe(node);
 }
 
-void membership_record_zone(struct failover *node)
+void membership_correct_entry(struct failover *node)
 {
     const struct group_member *self = node_self(node);
-    if (!is_here(node, self) || !strcmp(self->zone, own_zone(node))) return;
-    if (may_swap(node) && node_now(node) - node->view.answered_ms >= ZONE_RETRY_MS)
+    if (!is_here(node, self)) return;
+    bool has_lacks = self->lacks.tier == node->lacks.tier && self->lacks.space == node->lacks.space;
+    if (has_lacks && !strcmp(self->zone, own_zone(node))) return;
+    if (may_swap(node) && node_now(node) - node->view.answered_ms >= CORRECTION_MS)
         join_group(node);
 }
 

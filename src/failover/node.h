@@ -8,6 +8,7 @@
 #define SKYLARK_FAILOVER_NODE_H
 
 #include "broker/definitions/home.h"
+#include "codec/body/body_etcd.h"
 #include "etcd/etcd.h"
 #include "failover/detector.h"
 #include "failover/failover.h"
@@ -65,11 +66,14 @@ struct record_view {
 
 enum { ETCD_INQUIRY_CALLS_MAX = 64 };
 
-/* The requests that wait for a survey of etcd's members. */
+/* The requests that wait for a survey of etcd's members, and the result of the last one. */
 struct etcd_inquiry {
     struct etcd_survey *survey;
     struct call *calls[ETCD_INQUIRY_CALLS_MAX];
     size_t count;
+    struct etcd_report latest;
+    struct arena arena; /* of `latest` */
+    int64_t refresh_ms; /* A scrape starts no survey before. */
 };
 
 struct bandwidth_probe {
@@ -203,7 +207,8 @@ struct failover {
     struct detector detector;
     struct candidate candidate;
     struct leader leader;
-    struct handover_reason slow, unregistered;
+    struct handover_reason slow, unregistered, without_tier;
+    struct member_lacks lacks;
     struct bandwidth_probe bandwidth;
     struct command command;
     struct replication_counters counters;
@@ -328,8 +333,17 @@ err_t membership_forget(struct failover *node) MUST_CHECK;
 /* In any phase: tells a copy of this store that this replica runs. */
 void membership_answer_probe(struct failover *node);
 
-/* Corrects this replica's zone in the record. An older replica drops the zones when it swaps. */
-void membership_record_zone(struct failover *node);
+/* Records this replica's zone, and what it lacks. An older replica drops both when it swaps. */
+void membership_correct_entry(struct failover *node);
+
+/* --- fitness.c --- */
+
+/* In any phase: updates `lacks`. */
+void fitness_step(struct failover *node);
+
+/* Checks that the target of an operator's transfer, or the best one if `id` is -1, would not hand
+ * the leadership back. Errors: REFUSED. */
+err_t fitness_check_successor(struct failover *node, int64_t id) MUST_CHECK;
 
 /* --- founding.c --- */
 
@@ -452,7 +466,8 @@ int64_t bandwidth_probe_delay_ms(struct failover *node);
 
 /* --- handover.c --- */
 
-/* While leading: begins a transfer if this replica has long been slow, or unable to register. */
+/* While leading: begins a transfer if this replica has long been slow, unable to register, or
+ * without the tier. */
 void handover_step(struct failover *node);
 
 /* --- transfer.c --- */
@@ -466,6 +481,9 @@ void transfer_step(struct failover *node);
 
 /* Takes a GET_ETCD_MEMBERS request that has been admitted. */
 void etcd_members_handle(struct failover *node, struct call *call);
+
+/* Starts a survey for the metrics of the next scrape, unless there was one lately. */
+void etcd_members_refresh(struct failover *node);
 
 /* Fails the requests that wait. */
 void etcd_members_done(struct failover *node);

@@ -26,6 +26,12 @@ struct log_position {
  * stores of that one claim it back (F15). The numbers are stored. */
 enum group_claim { CLAIM_NONE, CLAIM_POSSIBLE, CLAIM_MADE, CLAIM_REFUSED, CLAIM_GRANTED };
 
+/* What keeps a replica from doing all of a leader's work, by its own account (F17). */
+struct member_lacks {
+    bool tier;  /* It cannot read the group's tier, and so could not continue the backup either. */
+    bool space; /* Its store is not writable. */
+};
+
 struct group_member {
     int64_t id;
     char token[GROUP_TOKEN_TEXT]; /* Identifies the store, so a wiped replica is a new member. */
@@ -37,6 +43,7 @@ struct group_member {
     bool was_in_sync; /* when the provisional leader was elected */
     bool is_restored; /* It has joined with a copy of the group's log, and is not in sync yet. */
     int32_t probe;    /* Odd while a store with this token waits at another address (F14). */
+    struct member_lacks lacks;
     struct log_position offer; /* Its log, while it cannot be elected and has no leader (F13). */
 };
 

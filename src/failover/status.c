@@ -72,6 +72,7 @@ static void add_replicas(struct failover *node, struct arena *arena, struct repl
             .connected = member->id == node->id || (peer && peer->connected),
             .in_sync = member->in_sync,
             .removed = member->removed,
+            .lacks_tier = member->id == node->id ? node->lacks.tier : member->lacks.tier,
             .offset = offset,
             .lag_bytes = node->leader.sender && offset >= 0 ? out->max_offset - offset : -1,
             .is_slow = pace && pace->is_slow,
@@ -125,6 +126,7 @@ void failover_status(struct failover *node, struct arena *arena, struct replicat
         out->etcd_problem = arena_copy(arena, slice_text(why));
     }
     out->etcd_stale = view->stale;
+    out->etcd = node->etcd_inquiry.latest;
     out->problem = arena_copy(arena, slice_text(status_problem(node)));
     out->totals = totals_of(node);
     stream_status_add_epochs(&node->epochs, arena, out);
@@ -133,6 +135,7 @@ void failover_status(struct failover *node, struct arena *arena, struct replicat
 
 void failover_scrape(struct failover *node, struct scrape *scrape)
 {
+    etcd_members_refresh(node);
     if (node->broker) {
         broker_scrape(node->broker, scrape);
         return;

@@ -5,6 +5,7 @@
 #include "base/memory_budget.h"
 #include "codec/remoting/requests.h"
 #include "namesrv/state.h"
+#include "os/certificate_expiry.h"
 #include "os/network.h"
 #include "os/process_instance.h"
 #include "os/random.h"
@@ -94,6 +95,7 @@ void namesrv_scrape(struct namesrv *ns, struct scrape *s)
     metric_page_put_for(&s->page, &ns->metrics, METRIC_AUDIT_DROPPED, NULL, audit_dropped());
     namesrv_put_members(ns, &s->page);
     memory_budget_put_metrics(&s->page, &ns->metrics);
+    certificate_expiry_put_metrics(&s->page, &ns->metrics);
     put_series(ns, &s->page, METRIC_RPC_LATENCY);
     put_series(ns, &s->page, METRIC_AUTH_REFUSALS);
     scrape_done(s);

@@ -52,3 +52,16 @@ int64_t certificate_expiry_first(enum certificate_use use, struct buf *out_path)
     pthread_mutex_unlock(&lock);
     return end_ms;
 }
+
+void certificate_expiry_put_metrics(struct metric_page *page, const struct metrics *metrics)
+{
+    static const char *const names[] = {"own", "authority"};
+    struct buf paths = BUF_EMPTY;
+    for (enum certificate_use use = CERTIFICATE_OWN; use <= CERTIFICATE_AUTHORITY; use++) {
+        int64_t end_ms = certificate_expiry_first(use, &paths);
+        struct slice name = slice_text(names[use]);
+        if (end_ms)
+            metric_page_put_for(page, metrics, METRIC_CERTIFICATE_END, &name, end_ms / 1000);
+    }
+    buf_done(&paths);
+}

@@ -7,6 +7,7 @@
 #define SKYLARK_OS_CERTIFICATE_EXPIRY_H
 
 #include "base/buf.h"
+#include "base/metrics/metric_page.h"
 
 enum certificate_use {
     CERTIFICATE_OWN,       /* The process presents it. */
@@ -20,5 +21,7 @@ void certificate_expiry_put(const char *path, enum certificate_use use, int64_t 
 void certificate_expiry_remove(const char *path);
 /* Returns the earliest end in ms since 1970, and appends its path. Returns 0 if there is none. */
 int64_t certificate_expiry_first(enum certificate_use use, struct buf *out_path);
+/* Adds the earliest end of each use to a page, unless the process has no such certificate. */
+void certificate_expiry_put_metrics(struct metric_page *page, const struct metrics *metrics);
 
 #endif

@@ -16,6 +16,7 @@
 #include "os/network.h"
 #include "os/process.h"
 #include "os/random.h"
+#include "os/certificate_expiry.h"
 #include "os/scrape.h"
 #include "proxy/proxy.h"
 #include "rpc/relay.h"
@@ -395,6 +396,7 @@ static void scrape_proxy(void *ctx, struct scrape *s)
 {
     struct edge *e = ctx;
     metric_page_put_totals(&s->page, &e->metrics, true);
+    certificate_expiry_put_metrics(&s->page, &e->metrics);
     metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_UP, NULL, 1);
     put_connections(e, s);
     if (e->gateway) gateway_put_metrics(e->gateway, &e->metrics, &s->page);

@@ -65,6 +65,13 @@ struct tier_status {
 
 struct tier_status store_tier_status(const struct store *s);
 
+enum tier_access_state { TIER_ACCESS_WORKS, TIER_ACCESS_UNTESTED, TIER_ACCESS_FAILS };
+
+/* Returns whether the store has shown since it was opened that it can read its group's manifests,
+ * with its own bucket, credentials and keys. The answer does not depend on the store's role, and a
+ * later outage changes it only if the store misses a manifest. Without a tier, access works. */
+enum tier_access_state store_tier_access(const struct store *s);
+
 struct tier_size {
     int64_t bytes, messages;
 };

@@ -25,6 +25,9 @@ static void judge_report(struct job *job, struct group_backup *group)
         group->state = BACKUP_OFF;
         group->problem = SLICE("this store is a copy, and writes nothing to the object store; "
                                "'skylark store take-over' makes it the owner");
+    } else if (report->is_stopped) {
+        group->problem = SLICE("the backup has stopped, because the broker that leads lacks "
+                               "backupKeyFile or the object store's settings");
     } else if (!report->is_on) {
         group->state = BACKUP_OFF;
         group->problem =

@@ -194,6 +194,15 @@ static void on_names(struct job *j)
     job_end(j);
 }
 
+/* A server's first request is a light one. With the default --timeout, it gets as long as a failover
+ * group gives a silent leader. */
+static int64_t first_wait_ms(const struct job *j)
+{
+    enum { LEAST_MS = 1200, PERCENT_OF_TIMEOUT = 8 };
+    int64_t share_ms = admin_options(j->admin)->timeout_ms * PERCENT_OF_TIMEOUT / 100;
+    return share_ms > LEAST_MS ? share_ms : LEAST_MS;
+}
+
 static void examine(struct job *j)
 {
     struct cluster_info_header *h = job_take(j, sizeof *h);
@@ -210,6 +219,8 @@ static void examine(struct job *j)
         job_fail(j, e);
         return;
     }
+    /* With --own, a broker's first request is a listing, which may take long. */
+    if (!param_has(j->params, "own")) admin_limit_first_wait(j->admin, first_wait_ms(j));
     job_ask_names(j, &r);
     job_wait(j, on_names);
 }

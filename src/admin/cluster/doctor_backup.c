@@ -16,6 +16,9 @@ static void check_points(struct job *job, const struct group_backup *group)
     const char *advice = "see 'skylark admin backup status', and check the object store";
     if (group->state == BACKUP_FAILING) {
         verdict = VERDICT_WRONG;
+        if (report->is_stopped)
+            advice = "give that broker the backup's settings, or start a replica that has them; to "
+                     "end the backup on purpose, set backupEnable=false";
     } else if (is_ok && report->damaged_objects) {
         finding = job_text(job, "the newest point is intact, but older points are damaged: %.*s",
                            SLICE_ARG(report->damage));
@@ -76,8 +79,10 @@ static void check_backups(struct job *job)
     for (size_t i = 0; i < job->replies.list.count; i++)
         doctor_has_answer(job, job->replies.list.items[i], "backup");
     struct backup_survey survey = backup_survey_read(job);
-    for (size_t i = 0; i < survey.groups.count; i++)
-        is_used |= survey.groups.items[i].report.is_on || survey.groups.items[i].report.is_copy;
+    for (size_t i = 0; i < survey.groups.count; i++) {
+        const struct backup_report *report = &survey.groups.items[i].report;
+        is_used |= report->is_on || report->is_copy || report->is_stopped;
+    }
     for (size_t i = 0; is_used && i < survey.groups.count; i++) {
         if (survey.groups.items[i].state != BACKUP_DOWN) check_group(job, &survey.groups.items[i]);
     }

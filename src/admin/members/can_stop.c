@@ -100,6 +100,26 @@ static bool has_etcd_trouble(const struct job *job, const struct replica_group *
     return false;
 }
 
+/* A replica of 0.4.0 says so only in the state of its tier. */
+static bool lacks_tier(const struct replication_status *status)
+{
+    const struct replica_status *self = replication_status_find(status, status->id);
+    return (self && self->lacks_tier) || slice_eq(status->tier.state, SLICE("missing"));
+}
+
+/* Returns whether all the in-sync replicas that can read the group's tier stop. */
+static bool loses_tier(const struct job *job, const struct replica_group *group)
+{
+    bool has_tier = false;
+    for (size_t i = 0; i < group->reports.count; i++) {
+        const struct replica_report *report = &group->reports.items[i];
+        if (!is_working_copy(group, report) || lacks_tier(report->status)) continue;
+        if (!is_stopping(job, report->member->broker.address)) return false;
+        has_tier = true;
+    }
+    return has_tier;
+}
+
 static struct verdict judge_without_spare(struct job *job, const struct replica_group *group)
 {
     if (!param_has(job->params, "accept-pause"))
@@ -144,6 +164,10 @@ static struct verdict judge_replica(struct job *job, const struct replica_group 
     /* A pair that needs both copies could otherwise never be upgraded. */
     bool has_no_spare = (size_t)needed >= group->reports.count && (size_t)needed >= members;
     if (!is_enough && has_no_spare) return judge_without_spare(job, group);
+    if (is_enough && loses_tier(job, group) && !param_has(job->params, "accept-pause"))
+        return refuse("no replica that remains can read the group's tier, so the backup and reads "
+                      "of older messages would pause; see 'skylark admin doctor', or add "
+                      "--accept-pause");
     return (struct verdict){
         is_enough,
         job_text(job, "in-sync replicas that remain: %d; sends need %d", staying, needed)};

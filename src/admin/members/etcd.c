@@ -44,10 +44,34 @@ static void merge_row(struct job *job, struct slice replica, const struct etcd_r
                                          SLICE_ARG(replica), SLICE_ARG(row->problem));
 }
 
+static bool reaches_any_member(const struct census_etcd_view *view)
+{
+    for (size_t i = 0; i < view->report.rows.count; i++) {
+        const struct etcd_report_row *row = &view->report.rows.items[i];
+        if (row->endpoint.n && !row->problem.n) return true;
+    }
+    return false;
+}
+
+/* A replica that reaches no member while another one does is cut off, and reports that itself. What
+ * it sees says nothing about the members. */
+static bool is_cut_off(const struct census_etcd *etcd, const struct census_etcd_view *view)
+{
+    if (reaches_any_member(view)) return false;
+    for (size_t i = 0; i < etcd->members.count; i++) {
+        const struct census_etcd_member *member = &etcd->members.items[i];
+        for (size_t k = 0; member->state == MEMBER_UP && k < view->report.rows.count; k++) {
+            if (slice_eq(view->report.rows.items[k].endpoint, member->facts.endpoint)) return true;
+        }
+    }
+    return false;
+}
+
 static void merge_views(struct job *job, bool with_id)
 {
     for (size_t i = 0; i < job->census->etcd->views.count; i++) {
         const struct census_etcd_view *view = &job->census->etcd->views.items[i];
+        if (!with_id && is_cut_off(job->census->etcd, view)) continue;
         for (size_t k = 0; k < view->report.rows.count; k++) {
             const struct etcd_report_row *row = &view->report.rows.items[k];
             if ((row->id.n > 0) == with_id) merge_row(job, view->replica, row);

@@ -12,9 +12,14 @@ struct asked_server {
     struct slice name, address;
     struct get_refusals_header query;
     bool is_broker;
+    /* A proxy is asked through each name server that lists it, because one may be cut off. */
+    size_t open_relays;
+    bool has_report;
+    struct slice failure; /* of the first relay that has failed */
 };
 
 static void read_console_record(struct refusal_survey *s);
+static void note_unread_proxies(struct refusal_survey *s);
 
 /* A broker answers so when it has not accepted the consumer's heartbeat. */
 static bool is_consequence(const struct refusal *r)
@@ -34,6 +39,7 @@ static int order_causes_first(const void *left, const void *right)
 static void release(struct refusal_survey *s)
 {
     if (--s->waiting) return;
+    note_unread_proxies(s);
     if (!admin_options(s->admin)->broker.p) read_console_record(s);
     if (s->list.count)
         qsort(s->list.items, s->list.count, sizeof *s->list.items, order_causes_first);
@@ -44,11 +50,22 @@ static void release(struct refusal_survey *s)
     s->done(s);
 }
 
+/* Name servers list a proxy as "NAME at ADDRESS". */
+static struct slice address_of_proxy(struct slice listed)
+{
+    size_t start = listed.n;
+    while (start && listed.p[start - 1] != ' ')
+        start--;
+    return start ? slice_skip(listed, start) : listed;
+}
+
 static void ask(struct asked_server *server, struct request request, answered *done)
 {
     struct refusal_survey *s = server->survey;
     request.timeout_ms = admin_options(s->admin)->timeout_ms / 3 + 1;
     if (request.timeout_ms > TIMEOUT_MAX_MS) request.timeout_ms = TIMEOUT_MAX_MS;
+    request.timeout_ms = admin_shorten_for_silent_host(
+        s->admin, address_of_proxy(server->query.proxy), request.timeout_ms);
     s->waiting++;
     admin_ask(s->admin, server->address, &request, done, server);
 }
@@ -64,15 +81,27 @@ static void note_unread(const struct asked_server *server, const char *why)
     if (unread) *unread = (struct pair){server->name, refusal_printf(s->admin, "%s", why)};
 }
 
+static void note_unread_proxies(struct refusal_survey *s)
+{
+    for (size_t i = 0; i < s->asked.count; i++) {
+        const struct asked_server *proxy = s->asked.items[i];
+        if (proxy->has_report || !proxy->failure.n) continue;
+        if (strstr((const char *)proxy->failure.p, REFUSALS_PROXY_LOST))
+            s->lost_proxy = proxy->name;
+        note_unread(proxy, (const char *)proxy->failure.p);
+    }
+}
+
+static const char *describe_failure(err_t e)
+{
+    if (err_code(e) == ERR_NOT_SUPPORTED) return "a Java or older server keeps no record";
+    return admin_is_silence(e) ? "no answer" : err_text(e);
+}
+
 /* Takes e. */
 static void end_request(const struct asked_server *server, err_t e)
 {
-    if (e && server->query.proxy.n && strstr(err_text(e), REFUSALS_PROXY_LOST))
-        server->survey->lost_proxy = server->name;
-    if (err_code(e) == ERR_NOT_SUPPORTED)
-        note_unread(server, "a Java or older server keeps no record");
-    else if (e)
-        note_unread(server, admin_is_silence(e) ? "no answer" : err_text(e));
+    if (e) note_unread(server, describe_failure(e));
     err_free(e);
     release(server->survey);
 }
@@ -136,28 +165,48 @@ static void add_refusals(const struct asked_server *server, const struct refusal
     if (report->has_more) note_unread(server, "it has more refusals than it can report");
 }
 
+static struct asked_server *find_proxy(const struct refusal_survey *s, struct slice name)
+{
+    for (size_t i = 0; i < s->asked.count; i++) {
+        if (slice_eq(s->asked.items[i]->query.proxy, name)) return s->asked.items[i];
+    }
+    return NULL;
+}
+
 /* Returns NULL if the server has been asked already. */
 static struct asked_server *add_server(struct refusal_survey *s, const char *role,
                                        struct slice name, struct slice address)
 {
     name = refusal_printf(s->admin, "%s %.*s", role, SLICE_ARG(name));
     for (size_t i = 0; i < s->asked.count; i++) {
-        if (slice_eq(s->asked.items[i], name)) return NULL;
+        if (slice_eq(s->asked.items[i]->name, name)) return NULL;
     }
-    struct slice *slot = arena_list_add(admin_arena(s->admin), (void **)&s->asked.items,
-                                        &s->asked.count, sizeof *slot);
+    struct asked_server **slot = arena_list_add(admin_arena(s->admin), (void **)&s->asked.items,
+                                                &s->asked.count, sizeof(struct asked_server *));
     if (!slot) return NULL;
-    *slot = name;
-    struct asked_server *server = admin_take(s->admin, sizeof *server);
+    struct asked_server *server = *slot = admin_take(s->admin, sizeof *server);
     *server = (struct asked_server){s, name, address, s->query};
     return server;
 }
 
-static answered on_report;
+static answered on_report, on_proxy_report;
 
 static void ask_record(struct asked_server *server, int32_t code)
 {
     if (server) ask(server, (struct request){code, &get_refusals_kind, &server->query}, on_report);
+}
+
+static void ask_proxy(const struct asked_server *relay, struct slice name)
+{
+    struct refusal_survey *s = relay->survey;
+    struct asked_server *proxy =
+        find_proxy(s, name) ?: add_server(s, "proxy", name, relay->address);
+    if (!proxy || proxy->has_report) return;
+    proxy->query.proxy = name;
+    proxy->address = relay->address;
+    proxy->open_relays++;
+    ask(proxy, (struct request){REQUEST_GET_NAMESRV_REFUSALS, &get_refusals_kind, &proxy->query},
+        on_proxy_report);
 }
 
 static void take_report(const struct asked_server *server, const struct refusal_report *report)
@@ -175,10 +224,7 @@ static void take_report(const struct asked_server *server, const struct refusal_
         note_unread(server, "users are being refused, which only a server with "
                             "authenticationEnabled may show; set it on the name servers too");
     for (size_t i = 0; !server->query.proxy.n && i < report->proxies.count; i++) {
-        struct slice name = report->proxies.items[i];
-        struct asked_server *proxy = name.n ? add_server(s, "proxy", name, server->address) : NULL;
-        if (proxy) proxy->query.proxy = name;
-        ask_record(proxy, REQUEST_GET_NAMESRV_REFUSALS);
+        if (report->proxies.items[i].n) ask_proxy(server, report->proxies.items[i]);
     }
 }
 
@@ -218,6 +264,23 @@ static void on_report(void *ctx, err_t e, struct slice body)
     if (!e) e = bean_decode(&refusal_report_bean, body, arena, "refusals", &report);
     if (!e) take_report(server, &report);
     end_request(server, e);
+}
+
+static void on_proxy_report(void *ctx, err_t e, struct slice body)
+{
+    struct asked_server *proxy = ctx;
+    struct refusal_survey *s = proxy->survey;
+    proxy->open_relays--;
+    if (e) {
+        if (!proxy->failure.n) proxy->failure = refusal_printf(s->admin, "%s", describe_failure(e));
+        err_drop(e, "it is reported unless another name server reaches the proxy");
+        release(s);
+        return;
+    }
+    proxy->has_report = true;
+    admin_abandon(s->admin, proxy);
+    s->waiting -= proxy->open_relays;
+    on_report(proxy, NULL, body);
 }
 
 static void ask_broker(struct refusal_survey *s, struct slice address)

@@ -34,7 +34,7 @@ struct refusal_survey {
     int64_t grpc_producers;      /* Of the query's topic, at all proxies. */
     int32_t grpc_max_body_bytes; /* The limit that one of those proxies gives them. */
 
-    BEAN_LIST(struct slice) asked;
+    BEAN_LIST(struct asked_server *) asked;
     size_t waiting;
     size_t broker_reports, super_reports; /* The latter took the caller for a Super user. */
 };

@@ -177,6 +177,32 @@ TEST(replica, can_stop_counts_the_in_sync_replicas_that_answer)
     cluster_stop(c);
 }
 
+TEST(replica, can_stop_keeps_a_replica_that_reads_the_tier)
+{
+    struct cluster *c = group_start();
+    set_status(
+        c, SECOND,
+        FAILOVER(LED "'role':'follower','id':2,'connected':true,'tier':{'state':'missing'}"));
+    expect_part(c, "cluster can-stop 10.0.0.2", ADMIN_FINE, "canStop true");
+    set_status(c, THIRD,
+               "{'mode':'failover','role':'follower','id':3,'connected':true,"
+               "'replicas':[{'id':3,'lacksTier':true}]}");
+    expect_part(c, "cluster can-stop 10.0.0.2", ADMIN_FAILED, "can read the group's tier");
+    expect_part(c, "cluster can-stop 10.0.0.2 --accept-pause", ADMIN_FINE, "canStop true");
+    expect_part(c, "cluster can-stop 10.0.0.3", ADMIN_FINE, "canStop true");
+    cluster_stop(c);
+}
+
+TEST(replica, doctor_waits_for_a_silent_server_once)
+{
+    struct cluster *c = group_start();
+    script(c, THIRD, REQUEST_GET_BROKER_CLUSTER_INFO, SILENT, NULL);
+    expect_part(c, "doctor -n 10.0.0.1:1;10.0.0.4:1", ADMIN_FAILED, "no answer within 1200 ms");
+    EXPECT(!cluster_asked(c, THIRD, REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER));
+    EXPECT(!cluster_asked(c, THIRD, REQUEST_GET_MEMBERS));
+    cluster_stop(c);
+}
+
 TEST(replica, can_stop_needs_consent_where_sends_would_pause)
 {
     struct cluster *c = group_start();
@@ -434,12 +460,14 @@ TEST(replica, what_older_servers_cannot_report_is_named)
 #define ETCD(id, more) "{'clusterId':'c','id':'" id "','address':'e" id ":1'" more "}"
 #define UP(id) ETCD(id, ",'endpoint':'e" id ":1'")
 #define DOWN(id) ETCD(id, ",'endpoint':'e" id ":1','problem':'it'")
+#define UNKNOWN(id) "{'endpoint':'e" id ":1','problem':'it'}"
 #define THREE(a, b, c) "{'members':[" a "," b "," c "]}"
 
 TEST(members, etcd_must_keep_a_majority_that_each_replica_reaches)
 {
     static const char all_up[] = THREE(UP("1"), UP("2"), UP("3"));
     static const char one_down[] = THREE(UP("1"), DOWN("2"), UP("3"));
+    static const char cut_off[] = THREE(UNKNOWN("1"), UNKNOWN("2"), UNKNOWN("3"));
     static const char one_endpoint[] = THREE(UP("1"), ETCD("2", ""), ETCD("3", ""));
     static const char pair[] = THREE(UP("1"), UP("2"), ETCD("3", ",'learner':true"));
     static const struct {
@@ -452,6 +480,9 @@ TEST(members, etcd_must_keep_a_majority_that_each_replica_reaches)
         {one_down, one_down, "cluster can-stop 10.0.0.3", "under another name", ADMIN_FAILED},
         {one_down, one_down, "cluster can-stop 10.0.0.3:1", "remain: 2", ADMIN_FINE},
         {all_up, one_down, "doctor", "look etcd e2:1 the replica at 10.0.0.3:1", ADMIN_FINE},
+        {cut_off, one_down, "doctor", "2 of 3 members work", ADMIN_FAILED},
+        {cut_off, one_down, "cluster can-stop e2", "remain: 2 of 3", ADMIN_FINE},
+        {cut_off, cut_off, "doctor", "wrong etcd e1:1", ADMIN_FAILED},
         {all_up, one_endpoint, "cluster can-stop e1", "no other working entry", ADMIN_FAILED},
         {pair, pair, "cluster can-stop e1", "no spare", ADMIN_FAILED},
         {pair, pair, "cluster can-stop e1 --accept-pause", "until it is back", ADMIN_FINE},

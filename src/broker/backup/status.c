@@ -18,10 +18,24 @@ static struct broker_backup *running_backup(const struct broker *b)
     return backup && backup->writer ? backup : NULL;
 }
 
+/* The identity is replicated, so it also reaches a leader that has never had the settings. */
+static bool has_had_backup(const struct broker *b)
+{
+    return feature_backup(b) && feature_backup(b)->identity.lineage;
+}
+
+static bool has_stopped(const struct broker *b)
+{
+    bool is_wanted = b->cfg->store.backup_enable && !store_is_copy(b->store);
+    return is_wanted && has_had_backup(b) && !running_backup(b);
+}
+
 void backup_put_metrics(struct broker *b, struct metric_page *page)
 {
-    if (!running_backup(b)) return;
     const struct metrics *m = &b->metrics;
+    if (has_had_backup(b))
+        metric_page_put_for(page, m, METRIC_BACKUP_STOPPED, NULL, has_stopped(b));
+    if (!running_backup(b)) return;
     struct backup_status status = backup_writer_status(feature_backup(b)->writer);
     metric_page_put_for(page, m, METRIC_BACKUP_LAG, NULL, status.lag_ms / 1000);
     metric_page_put_for(page, m, METRIC_BACKUP_PENDING, NULL, status.pending_bytes);
@@ -85,6 +99,7 @@ void handle_backup_status(struct broker *b, struct call *call)
         report.keys = buf_slice(&keys);
         if (backup->verifier) report.verification = describe_verification(backup, problems);
     }
+    report.is_stopped = has_stopped(b);
     report.is_replaying = feature_backup(b) && feature_backup(b)->replay;
     if (report.is_replaying)
         report.replay_problem = slice_text(moved_problem(feature_backup(b)->replay));

@@ -12,6 +12,7 @@
 #include "broker/replica_admin/status.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "os/certificate_expiry.h"
 #include "store/hold.h"
 
 #include <assert.h>
@@ -88,6 +89,7 @@ static enum step_result put_totals(struct collector *c)
     struct broker *b = c->broker;
     collect_totals(b);
     metric_page_put_totals(&c->scrape->page, &b->metrics, false);
+    certificate_expiry_put_metrics(&c->scrape->page, &b->metrics);
     return STEP_OVER;
 }
 

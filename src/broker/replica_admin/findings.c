@@ -354,6 +354,16 @@ static void check_tier_access(struct diagnosis *d)
     }
 }
 
+static void check_fitness(struct diagnosis *d)
+{
+    const struct replica_status *self = replication_status_find(d->status, d->status->id);
+    if (d->status->mode != REPLICATION_FAILOVER || !self || !self->lacks_tier) return;
+    add(d, WARNING, "unfit_to_lead",
+        SLICE("this replica cannot read its group's tier and backup, so it leads only while no "
+              "other in-sync replica can"),
+        SLICE("give it the other replicas' object store, credentials and backupKeyFile"));
+}
+
 static void check_tier_losses(struct diagnosis *d)
 {
     const struct tier_report *tier = &d->status->tier;
@@ -404,6 +414,7 @@ void replication_diagnose(const struct config *cfg, struct arena *arena,
     }
     check_other_problem(&d);
     check_tier_access(&d);
+    check_fitness(&d);
     check_tier_losses(&d);
     check_tier_backlog(&d);
     check_etcd(&d);

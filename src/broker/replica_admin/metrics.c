@@ -1,6 +1,7 @@
 /* Turns a replication status into metrics (docs/reference/metrics.md). */
 #include "broker/replica_admin/status.h"
 #include "object_store/metrics.h"
+#include "os/certificate_expiry.h"
 #include "os/scrape.h"
 
 #include <inttypes.h>
@@ -49,6 +50,23 @@ static void put_counters(const struct output *out, const struct replication_stat
     }
 }
 
+/* A member that has never started has no address, but counts for etcd's majority. */
+static void put_etcd_members(const struct output *out, const struct etcd_report *etcd)
+{
+    int64_t first_end_ms = 0;
+    for (size_t i = 0; i < etcd->rows.count; i++) {
+        const struct etcd_report_row *row = &etcd->rows.items[i];
+        if (row->endpoint.n)
+            put(out, METRIC_ETCD_MEMBER_UP, &row->endpoint, !row->problem.n);
+        else if (!row->address.n && !row->is_learner)
+            put(out, METRIC_ETCD_MEMBER_UP, &row->id, 0);
+        if (row->certificate_end_ms > 0 &&
+            (!first_end_ms || row->certificate_end_ms < first_end_ms))
+            first_end_ms = row->certificate_end_ms;
+    }
+    if (first_end_ms) put(out, METRIC_CERTIFICATE_END, LABELS(SLICE("etcd")), first_end_ms / 1000);
+}
+
 static void put_failover(const struct output *out, const struct replication_status *status)
 {
     const struct replication_totals *totals = &status->totals;
@@ -57,6 +75,7 @@ static void put_failover(const struct output *out, const struct replication_stat
     put(out, METRIC_REPLICATION_HAS_LEADER, NULL, has_leader);
     put(out, METRIC_REPLICATION_ETCD_UP, NULL, !status->etcd_unreachable);
     put(out, METRIC_REPLICATION_ETCD_STALE, NULL, status->etcd_stale);
+    put_etcd_members(out, &status->etcd);
     put(out, METRIC_REPLICATION_ELECTIONS, LABELS(SLICE("clean")),
         totals->elections - totals->unclean_elections);
     put(out, METRIC_REPLICATION_ELECTIONS, LABELS(SLICE("unclean")), totals->unclean_elections);
@@ -153,6 +172,7 @@ void replication_scrape(const struct config *cfg, const struct replication_statu
     };
     metrics_break_down_as(&metrics, &names, (size_t)cfg->metrics.limit);
     replication_put_series(status, &metrics, &scrape->page);
+    certificate_expiry_put_metrics(&scrape->page, &metrics);
     metric_page_put_for(&scrape->page, &metrics, METRIC_REPLICATION_TRUNCATIONS, NULL,
                         status->totals.truncations);
     if (status->disk_used_percent >= 0) {

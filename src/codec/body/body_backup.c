@@ -34,6 +34,7 @@ static const struct bean_field report_rows[] = {
     ROW(backup_report, replay_problem, "replayProblem", text, NULL),
     ROW(backup_report, is_replaying, "replaying", bool, NULL),
     ROW(backup_report, restorable_ms, "restorableMs", i64, NULL),
+    ROW(backup_report, is_stopped, "stopped", bool, NULL),
     ROW(backup_report, verification, "verification", part, &verification_bean),
 };
 const struct bean backup_report_bean = BEAN(struct backup_report, report_rows, NULL);

@@ -16,6 +16,7 @@ struct backup_verification {
 
 struct backup_report {
     bool is_on;
+    bool is_stopped; /* The group has a backup, and this leader lacks the settings for it. */
     bool is_copy;
     bool is_replaying; /* The leader has not finished with its move journal. */
     struct slice replay_problem;

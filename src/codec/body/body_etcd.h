@@ -8,7 +8,7 @@
 #include "codec/body/bean.h"
 
 /* A replica waits this long for etcd's endpoints. */
-enum { ETCD_REPORT_WAIT_MS = 1500 };
+enum { ETCD_REPORT_WAIT_MS = 1200 };
 
 /* A member, an entry of etcdEndpoints, or both. */
 struct etcd_report_row {

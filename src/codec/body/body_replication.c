@@ -15,6 +15,7 @@ static const struct bean_field replica_rows[] = {
     ROW(replica_status, delay_ms, "delayMillis", i64, NULL),
     ROW(replica_status, id, "id", i64, NULL),
     ROW(replica_status, in_sync, "inSync", bool, NULL),
+    ROW(replica_status, lacks_tier, "lacksTier", bool, NULL),
     ROW(replica_status, lag_bytes, "lagBytes", i64, NULL),
     ROW(replica_status, offset, "offset", i64, NULL),
     ROW(replica_status, removed, "removed", bool, NULL),

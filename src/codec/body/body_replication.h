@@ -6,6 +6,7 @@
 #ifndef SKYLARK_CODEC_BODY_REPLICATION_H
 #define SKYLARK_CODEC_BODY_REPLICATION_H
 
+#include "codec/body/body_etcd.h"
 #include "codec/body/body_replicas.h"
 
 struct object_store;
@@ -41,6 +42,7 @@ struct replica_status {
     int64_t lag_bytes;
     /* Only in a failover group. */
     struct slice zone; /* p NULL: none is set */
+    bool lacks_tier; /* It cannot read the group's tier, and leads only if no other replica can. */
     bool is_slow;
     int64_t delay_ms; /* The time that it takes to store an append; -1 if not measured. */
 };
@@ -114,6 +116,7 @@ struct replication_status {
     struct slice held_by;        /* What keeps a log file that is due to go. */
     struct slice second_master;  /* The address of another running master of this name. */
     struct slice former_master;  /* The one whose routes it took lately; for the findings. */
+    struct etcd_report etcd;     /* The latest survey of its members; for the metrics only. */
     struct tier_report tier;
     struct replication_totals totals;
     BEAN_LIST(struct log_epoch) epochs;

@@ -21,6 +21,9 @@ enum {
     "older messages are in a tier, but neither tieredStoreFilePath nor objectStoreEndpoint is "    \
     "set; set the tier's keys and restart this broker. Only if the tier is lost for good, give "   \
     "those messages up with 'skylark store abandon-tier'"
+#define NO_KEYS_FOR_EMPTY_TIER_TEXT                                                                \
+    "the other replicas use an object store, but neither tieredStoreFilePath nor "                 \
+    "objectStoreEndpoint is set here; set the same keys and restart this broker"
 
 int64_t tier_interval_ms(const struct tier *t)
 {
@@ -58,6 +61,20 @@ static bool must_poll(const struct tier *t, int64_t now_ms)
            tier_local_position(t).lineage && now_ms - t->listed_ms >= tier_interval_ms(t);
 }
 
+/* A follower with a current copy of the manifest would otherwise notice a wrong key, bucket or
+ * password only as a leader. */
+static bool must_test_access(const struct tier *t)
+{
+    if (t->has_access || t->store->options.replication != STORE_FAILOVER) return false;
+    return t->told.lineage && tier_position_eq(t->told, tier_local_position(t));
+}
+
+static tier_step *choose_follower_task(const struct tier *t, int64_t now_ms)
+{
+    if (must_poll(t, now_ms)) return tier_poll;
+    return must_test_access(t) ? tier_test_access : NULL;
+}
+
 static tier_step *follow_owners_if_due(struct tier *t, int64_t now_ms)
 {
     if (now_ms < t->owners_due_ms) return NULL;
@@ -73,7 +90,7 @@ static tier_step *choose_task(struct tier *t)
     if (tier_is_behind(t)) return tier_reconcile;
     if (t->origin == ORIGIN_RESTORE && (tier_leads(t) || t->told.lineage))
         return tier_publish_restored;
-    if (!tier_leads(t)) return must_poll(t, now_ms) ? tier_poll : NULL;
+    if (!tier_leads(t)) return choose_follower_task(t, now_ms);
     if (!tier_local_position(t).lineage) return tier_discover;
     if (!t->is_writer) return tier_reconcile;
     if (t->commit) return tier_write_commit;
@@ -197,6 +214,7 @@ void tier_install_draft(struct tier *t)
 {
     tier_take_manifest(t, manifest_ref(t->draft.manifest), t->draft.origin);
     t->is_missing = false;
+    t->has_access = true;
     if (!t->is_writer) continue_queues(t);
 }
 
@@ -368,11 +386,13 @@ static void follow_without_keys(struct store *s, struct tier_position position)
     }
     if (!s->tier) {
         if (tier_has_marker(s, TIER_ABANDON_FILE)) return;
+        /* A log that begins at 0 has all messages, so there is nothing to give up. */
+        const char *text = commit_log_first(&s->log) ? NO_KEYS_TEXT : NO_KEYS_FOR_EMPTY_TIER_TEXT;
         create_tier(s, manifest_new(), ORIGIN_FOLLOWER);
         s->tier->is_missing = true;
-        s->tier->job.error = must_strdup(NO_KEYS_TEXT);
+        s->tier->job.error = must_strdup(text);
         s->tier->job.error_since_ms = tasks_wall_ms(s->tasks);
-        log_error("tier.missing root=\"%s\" text=\"%s\"", s->options.root, NO_KEYS_TEXT);
+        log_error("tier.missing root=\"%s\" text=\"%s\"", s->options.root, text);
     }
     s->tier->told = position;
     s->tier->was_told = true;
@@ -452,6 +472,17 @@ bool store_tier_position(const struct store *s, struct tier_position *out)
     else
         *out = tier_local_position(t);
     return true;
+}
+
+enum tier_access_state store_tier_access(const struct store *s)
+{
+    const struct tier *t = s->tier;
+    if (!t || t->copy || (!t->told.lineage && !tier_local_position(t).lineage))
+        return TIER_ACCESS_WORKS;
+    if (t->is_missing) return TIER_ACCESS_FAILS;
+    if (t->has_access && !tier_is_behind(t)) return TIER_ACCESS_WORKS;
+    /* A lineage that is not published yet looks like another bucket. */
+    return t->job.error || t->publish_due_ms ? TIER_ACCESS_FAILS : TIER_ACCESS_UNTESTED;
 }
 
 static enum tier_state state_of(const struct tier *t)

@@ -181,9 +181,11 @@ static void report_missing(struct tier *t)
     tier_key_of_manifest(t->group, t->head.asked, key);
     snprintf(text, sizeof text,
              "the object store has no manifest %s that fits the commit log, so log files are kept; "
-             "all replicas need the same bucket or shared directory as before. To give the tiered "
-             "messages up, stop the leader and run 'skylark store abandon-tier' on its store",
-             key);
+             "all replicas need the same bucket or shared directory as before%s",
+             key,
+             store_log_min(t->store) ? ". To give the tiered messages up, stop the leader and run "
+                                       "'skylark store abandon-tier' on its store"
+                                     : "");
     if (!t->is_missing)
         log_error("tier.missing root=\"%s\" text=\"%s\"", t->store->options.root, text);
     t->is_missing = true;
@@ -393,6 +395,21 @@ static void on_polled(struct tier *t)
 void tier_poll(struct tier *t)
 {
     tier_list_head(t, tier_local_position(t), on_polled);
+}
+
+static void on_access_tested(struct tier *t)
+{
+    t->has_access = t->head.manifest;
+    if (t->has_access)
+        tier_finish_task(t);
+    else
+        tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
+}
+
+void tier_test_access(struct tier *t)
+{
+    t->head.position = tier_local_position(t);
+    tier_read_head(t, on_access_tested);
 }
 
 /* --- A leader without a manifest looks for the lineage that its log continues --- */

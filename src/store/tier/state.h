@@ -128,6 +128,7 @@ struct tier {
     int64_t opened_log_end;
     int64_t epoch;
     bool has_lost_own_key;
+    bool has_access;  /* This run has read or written a manifest in the object store. */
     bool has_claimed; /* This run has written a manifest. */
     bool is_writer;   /* It knows of no later one. */
     bool is_fenced, is_missing;
@@ -221,6 +222,8 @@ err_t tier_read_fingerprint(const struct store *s, int64_t log_offset, uint64_t 
 
 void tier_reconcile(struct tier *t);
 void tier_poll(struct tier *t);
+/* Reads the manifest of which the store has a copy, only to see that it can. */
+void tier_test_access(struct tier *t);
 void tier_discover(struct tier *t);
 void tier_publish_restored(struct tier *t);
 void tier_log_abandoned(const struct store *s, struct tier_position position);

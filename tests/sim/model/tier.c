@@ -76,6 +76,54 @@ static bool may_disturb(struct model *m, void *state)
     return m->has_faults;
 }
 
+struct unfit_replica {
+    struct host *host;
+    const struct fake_bucket_link *link;
+};
+
+/* The end of another fault also mends the link. */
+static bool has_fit_leader(void *ctx)
+{
+    const struct unfit_replica *unfit = ctx;
+    const struct host *leader = replica_group_leader(unfit->host->group);
+    return leader && (leader != unfit->host || !unfit->link->is_down);
+}
+
+static struct replica_group *find_replicated_group(struct model *m)
+{
+    struct replica_group *g = m->groups[0];
+    while (g && (g->is_switched_off || g->options.hosts == 1))
+        g = g->next;
+    return g;
+}
+
+static bool may_spoil_replica(struct model *m, void *state)
+{
+    return may_disturb(m, state) && find_replicated_group(m);
+}
+
+/* A replica restarts without access to the bucket, and outlives the others (F17). */
+static void spoil_replica(struct model *m, void *state)
+{
+    struct bucket *b = model_state(m, "bucket");
+    struct replica_group *g = find_replicated_group(m);
+    struct host *h = faults_draw_host(m, g);
+    struct fake_bucket_link *link = &b->links[g->index][h->index];
+    (void)state;
+    link->is_down = true;
+    host_kill(h, STEP_MS);
+    model_run_for(m, UPLOAD_MS);
+    EACH_HOST(g, other)
+    {
+        if (other != h) host_kill(other, model_draw(m, UPLOAD_MS));
+    }
+    model_run_for(m, UPLOAD_MS);
+    model_count(m, "leaders without the bucket", replica_group_leader(g) == h);
+    if (!model_wait(m, has_fit_leader, &(struct unfit_replica){h, link}))
+        ledger_fail(m->ledger, "stuck: %s leads without the bucket, while another could", h->ip);
+    link->is_down = false;
+}
+
 static void on_receive(struct model *m, void *state, struct send *s, int reader,
                        const struct sky_message *message)
 {
@@ -92,6 +140,7 @@ static void on_receive(struct model *m, void *state, struct send *s, int reader,
 
 static const struct operation operations[] = {
     {"outrun-consumers", outrun_consumers, may_disturb},
+    {"spoil-replica", spoil_replica, may_spoil_replica},
     {0},
 };
 
@@ -105,7 +154,7 @@ const struct workload tier_workload = {
     .stop = stop,
     .on_receive = on_receive,
     .operations = operations,
-    .events = NAMES("pops from the tier", "pulls from the tier"),
+    .events = NAMES("pops from the tier", "pulls from the tier", "leaders without the bucket"),
     .features = NAMES("tier"),
     .never_meet = NAMES("tier,broadcast"), /* The broadcaster runs only without faults. */
 };

@@ -91,6 +91,15 @@ groups:
         annotations:
           summary: "{{ $labels.node_id }} refuses changes of topics, groups and users."
           runbook: docs/operate/alerts.md#skylarkdefinitionsreadonly
+      - alert: SkylarkCertificateExpires
+        expr: |
+          min by (namespace, instance, use) (skylark_certificate_expiry_timestamp_seconds)
+          < time() + 30 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate ({{ $labels.use }}) of {{ $labels.instance }} expires within 30 days."
+          runbook: docs/operate/alerts.md#skylarkcertificateexpires
       - alert: SkylarkVersionsDiffer
         expr: count by (namespace) (count by (namespace, version) (skylark_member_up == 1)) > 1
         for: 1d
@@ -138,6 +147,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to etcd, which a failover needs."
           runbook: docs/operate/alerts.md#skylarketcdunavailable
+      - alert: SkylarkEtcdMemberDown
+        expr: max by (namespace, cluster, member) (skylark_etcd_member_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No replica can use the member {{ $labels.member }} of etcd."
+          runbook: docs/operate/alerts.md#skylarketcdmemberdown
       - alert: SkylarkEtcdRecordStale
         expr: skylark_replication_etcd_stale == 1
         for: 30s
@@ -183,6 +199,19 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.node_id }} is over a minute behind."
           runbook: docs/operate/alerts.md#skylarkbackupbehind
+      # The second part covers a leader of 0.4.0, which then has no metric of the backup.
+      - alert: SkylarkBackupStopped
+        expr: |
+          skylark_backup_stopped == 1
+          or (
+            skylark_replication_role{role="leader"}
+            unless on (job, instance, node_id) (skylark_backup_stopped or skylark_backup_lag_seconds)
+          ) and on (namespace, cluster, node_id) last_over_time(skylark_backup_lag_seconds[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.node_id }} has stopped."
+          runbook: docs/operate/alerts.md#skylarkbackupstopped
       - alert: SkylarkBackupDamaged
         expr: skylark_backup_damaged_objects > 0
         for: 2m
