@@ -241,7 +241,9 @@ static void stop_instance(struct model *m, struct deployments *d, struct instanc
     for (const struct instance *i = d->instances; i < d->instances + INSTANCES; i++) {
         if (i != instance && is_running(i)) d->leaving &= ~i->version.kinds;
     }
-    /* A removed topic keeps its lag, which an operator would have to skip before a drain. */
+    /* A removed topic keeps its lag, and so does a subscription that overlaps no other. An
+     * operator would have to skip that before a drain. */
+    m->blocks_drain |= d->leaving == instance->version.kinds;
     for (int topic = 0; topic < TOPICS; topic++) {
         unsigned tags = tags_of(instance->version, topic);
         m->blocks_drain |= tags && !is_read_by_another(d, instance, topic);
