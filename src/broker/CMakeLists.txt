@@ -276,6 +276,7 @@ room(broker
     master_slave/user_copy.c
     members/agreement.c
     members/guests.c
+    members/lost_pulls.c
     members/members.c
     members/silence.c
     members/tally.c

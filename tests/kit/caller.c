@@ -20,7 +20,7 @@ struct caller {
     struct list answers;
     int32_t opaque;
     enum frame_form form;
-    bool is_java;
+    bool is_java, is_go;
 };
 
 void answer_free(struct answer *a)
@@ -154,10 +154,11 @@ static void send_frame(struct caller *c, const struct frame_head *head, const st
 }
 
 void caller_act_as_java(struct caller *c) { c->is_java = true; }
+void caller_act_as_go(struct caller *c) { c->is_go = true; }
 
 int32_t caller_request(struct caller *c, int32_t code, const struct header_kind *kind, const void *header, struct slice body)
 {
-    struct frame_head head = {.form = c->form, .code = code, .language = c->is_java ? LANGUAGE_JAVA : LANGUAGE_OTHER,
+    struct frame_head head = {.form = c->form, .code = code, .language = c->is_java ? LANGUAGE_JAVA : c->is_go ? LANGUAGE_GO : LANGUAGE_OTHER,
                               .version = VERSION_5_5_0, .opaque = ++c->opaque};
     send_frame(c, &head, kind, header, body);
     return head.opaque;

@@ -24,6 +24,7 @@ void caller_close(struct caller *c);
 void caller_use(struct caller *c, enum frame_form form);
 /* Makes caller_request() and caller_call() state the language JAVA. */
 void caller_act_as_java(struct caller *c);
+void caller_act_as_go(struct caller *c);
 
 /* Any bytes. */
 void caller_send(struct caller *c, struct slice bytes);

@@ -1,6 +1,7 @@
 #include "broker/classes/share.h"
 #include "broker/filters/filters.h"
 #include "broker/handlers.h"
+#include "broker/members/lost_pulls.h"
 #include "broker/intake/incidents.h"
 #include "broker/members/growth.h"
 #include "broker/quota/creation.h"
@@ -213,6 +214,10 @@ void handle_consumer_list(struct broker *b, struct call *call)
 {
     struct consumer_list_header h;
     err_t e = header_decode(&consumer_list_kind, call->frame, &h);
+    if (!e && lost_pulls_hides_members(b, call->conn)) {
+        reply_bean(call, NULL, NULL, &consumer_list_bean, &(struct consumer_list){.client_ids = {NULL, 0}});
+        return;
+    }
     struct member_group *g = e ? NULL : members_consumers(&b->members, h.consumer_group);
     if (!e && !g) note_ignored_consumer(b, call, h.consumer_group);
     if (!e && !g) e = err_new(ERR_REFUSED, "no consumer for this group, %.*s", SLICE_ARG(h.consumer_group));

@@ -3,6 +3,7 @@
 #include "broker/classes/share.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/members/lost_pulls.h"
 #include "broker/intake/half.h"
 #include "broker/manage/offset_log.h"
 #include "broker/quota/creation.h"
@@ -223,6 +224,7 @@ void handle_update_offset(struct broker *b, struct call *call)
     if (!stored_as.p) remark = commit_without_class(b, call, &h);
     else if (classes_rewind_offset(b, &sender, h.commit_offset, false) < 0)
         remark = commit(b, call, &h, stored_as);
+    lost_pulls_note_commit(b, call, &(struct group_queue){h.consumer_group, h.topic, h.queue_id});
     if (remark) call_reply(call, RESPONSE_SUCCESS, remark, NULL, NULL, (struct slice){NULL, 0});
     else call_reply_ok(call);
 }

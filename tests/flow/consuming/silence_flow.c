@@ -143,3 +143,43 @@ TEST(silence, the_broker_assigns_it_no_queue_whether_sticky_or_not)
         team_stop(t);
     }
 }
+
+static bool sees_members(struct caller *link)
+{
+    struct consumer_list_header header = {.consumer_group = SLICE("G")};
+    struct answer *a = caller_call(link, REQUEST_GET_CONSUMER_LIST_BY_GROUP, &consumer_list_kind,
+                                   &header, SLICE(""));
+    EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+    bool has_member = memmem(a->frame.body.p, a->frame.body.n, "c0", 2);
+    answer_free(a);
+    return has_member;
+}
+
+static bool is_told_to_rebalance(struct caller *link)
+{
+    struct answer *a = caller_asked(link, REQUEST_NOTIFY_CONSUMER_IDS_CHANGED, 2000);
+    if (a) answer_free(a);
+    return a != NULL;
+}
+
+TEST(lost_pulls, only_a_go_consumer_that_commits_on_a_new_connection_takes_its_queues_again)
+{
+    struct team *t = start();
+    for (int is_go = 0; is_go < 2; is_go++) {
+        struct caller *link = world_connect(t->world, 0);
+        if (is_go) caller_act_as_go(link);
+        EXPECT(sees_members(link));
+        EXPECT_EQ(commit(link), RESPONSE_SUCCESS);
+        EXPECT_EQ(is_told_to_rebalance(link), is_go);
+        EXPECT_EQ(sees_members(link), !is_go);
+        EXPECT_EQ(is_told_to_rebalance(link), is_go);
+        EXPECT_EQ(commit(link), RESPONSE_SUCCESS);
+        EXPECT(sees_members(link));
+        EXPECT(!is_told_to_rebalance(link));
+        caller_close(link);
+    }
+    caller_act_as_go(t->members[0].links[0]);
+    EXPECT_EQ(commit(t->members[0].links[0]), RESPONSE_SUCCESS);
+    EXPECT(sees_members(t->members[0].links[0]));
+    team_stop(t);
+}
