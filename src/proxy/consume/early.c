@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-enum { WAIT_MAX_MS = 3000 };
+enum { WAIT_MAX_MS = 1500 };
 
 struct early {
     struct list_node node;   /* of those with its client id */

@@ -8,7 +8,7 @@
 
 #include "proxy/state.h"
 
-/* Runs next when r->client is known; or with r->client NULL after three seconds, half of the call's time, or when the proxy leaves. */
+/* Runs next when r->client is known; or with r->client NULL after 1.5 s, half of the call's time, or when the proxy leaves. */
 void early_wait(struct request *r, void (*next)(struct request *r, int64_t waited_ms));
 /* Those that wait for this client go on, after the caller has returned to the loop. */
 void early_wake(struct proxy *p, struct slice client_id);

@@ -4,6 +4,7 @@
 #include "proxy/consume/early.h"
 #include "proxy/consume/poll.h"
 #include "proxy/consume/subscription.h"
+#include "proxy/session/heartbeat.h"
 #include "proxy/session/settings.h"
 #include "proxy/session/presence.h"
 
@@ -95,15 +96,20 @@ static struct receive_key receive_key_of(const struct poll_question *q, int32_t 
     return (struct receive_key){map_hash(slice_of(parts, sizeof parts)), q->attempt_id.n ? map_hash(q->attempt_id) : 0};
 }
 
+static void refuse_unknown_client(struct request *r)
+{
+    request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR,
+                   "the client has not sent its settings, or they expired while it was "
+                   "inactive; send them on a Telemetry stream");
+}
+
 static void with_client(struct request *r, int64_t waited_ms)
 {
     const struct v2_receive_message_request *q = r->in;
     const struct v2_message_queue *queue = q->message_queue;
     struct receiving *v = request_take(r, sizeof *v);
     if (!r->client) {
-        request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR,
-                       "the client has not sent its settings, or they expired while it was "
-                       "inactive; send them on a Telemetry stream");
+        refuse_unknown_client(r);
         return;
     }
     if (!find_wait(r, q, waited_ms, &v->question.wait_ms)) return;
@@ -138,4 +144,33 @@ static void with_client(struct request *r, int64_t waited_ms)
     request_want(r, WANT_ROUTE | WANT_GROUP, v->question.topic, v->question.group, with_facts);
 }
 
-void serve_receive_message(struct request *r) { early_wait(r, with_client); }
+/* A lite consumer needs its Telemetry stream. */
+static void with_group_of_unknown_client(struct request *r)
+{
+    const struct v2_receive_message_request *q = r->in;
+    int64_t waited_ms = *(const int64_t *)r->state;
+    r->state = NULL;
+    r->client = clients_find(&r->proxy->clients, r->client_id);
+    bool is_lite = group_attribute(r->wanted.group, SLICE("lite.bind.topic")).n;
+    if (r->wanted.group && !is_lite && !clients_said_goodbye(&r->proxy->clients, r->client_id))
+        heartbeat_admit_consumer(r, q->auto_renew ? V2_CLIENT_TYPE_PUSH_CONSUMER : V2_CLIENT_TYPE_SIMPLE_CONSUMER, q->group);
+    if (!r->call) request_free(r);
+    else with_client(r, waited_ms);
+}
+
+/* The Node.js SDK has a connection for each queue, which a balancer can send to any proxy. Its
+ * settings reach only one, so the others go by the receive and by the group's own settings. */
+static void after_waiting(struct request *r, int64_t waited_ms)
+{
+    const struct v2_receive_message_request *q = r->in;
+    if (r->client || r->proxy->leaving) {
+        with_client(r, waited_ms);
+        return;
+    }
+    if (!check_group(r, q->group)) return;
+    r->state = request_take(r, sizeof waited_ms);
+    *(int64_t *)r->state = waited_ms;
+    request_want(r, WANT_GROUP, (struct slice){NULL, 0}, q->group->name, with_group_of_unknown_client);
+}
+
+void serve_receive_message(struct request *r) { early_wait(r, after_waiting); }

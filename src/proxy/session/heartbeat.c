@@ -2,6 +2,7 @@
 #include "proxy/checks.h"
 #include "base/memory_budget.h"
 #include "proxy/consume/lite_subscription.h"
+#include "proxy/session/heartbeat.h"
 #include "proxy/session/settings.h"
 
 static const char no_settings[] = "cannot find client settings for this client";
@@ -15,14 +16,14 @@ static bool is_group(struct slice name)
 
 /* After a restart, or at another proxy, a client beats on without telling its settings, some of them for minutes. It is refused, so
  * that it tells them soon, and may receive meanwhile: its group says how. */
-static void remember_untold(struct request *r, const struct v2_heartbeat_request *q)
+void heartbeat_admit_consumer(struct request *r, int32_t type, const struct v2_resource *group)
 {
-    if (r->client || !client_type_is_consumer(q->client_type) || !is_group(resource_name(q->group))) return;
+    if (r->client || !client_type_is_consumer(type) || !is_group(resource_name(group))) return;
     if (memory_level(MEMORY_TABLES, 0) >= MEMORY_TIGHT) return;
     struct client *c = clients_put(&r->proxy->clients, r->client_id, &r->principal, 0);
     if (!c) return;
-    c->type = q->client_type;
-    c->group = must_dup(q->group->name);
+    c->type = type;
+    c->group = must_dup(group->name);
     c->untold = true;
     r->client = c;
 }
@@ -57,7 +58,7 @@ static void with_group(struct request *r)
 void serve_heartbeat(struct request *r)
 {
     const struct v2_heartbeat_request *q = r->in;
-    remember_untold(r, q);
+    heartbeat_admit_consumer(r, q->client_type, q->group);
     if (r->client) r->client->seen_ms = tasks_mono_ms(r->proxy->tasks);
     if (!check_client(r, q->group)) return;
     if (client_type_is_consumer(r->client->type)) request_want(r, WANT_GROUP, (struct slice){NULL, 0}, q->group->name, with_group);

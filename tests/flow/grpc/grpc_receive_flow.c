@@ -806,7 +806,7 @@ TEST(grpc_receive, every_limit_has_its_code)
     EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_ILLEGAL_CONSUMER_GROUP);
     q = world_receive_request(w, "g", "NoSuchTopic");
     EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_TOPIC_NOT_FOUND);
-    EXPECT_EQ(world_receive(w, "stranger", &q).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    EXPECT_EQ(world_receive(w, "stranger", &q).code, V2_CODE_TOPIC_NOT_FOUND);
     grpc_world_stop(w);
 }
 

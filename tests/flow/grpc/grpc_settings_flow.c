@@ -205,9 +205,7 @@ TEST(grpc_heartbeat, a_consumer_that_a_new_proxy_does_not_know_receives_after_it
     world_producer(w, "p", "Orders");
     world_consumer(w, "c", "g", "Orders");
     world_restart_proxy(w);
-    EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_INTERNAL_SERVER_ERROR);
     EXPECT_EQ(beat_as(w, V2_CLIENT_TYPE_PRODUCER, "c", "g"), V2_CODE_UNRECOGNIZED_CLIENT_TYPE);
-    EXPECT_EQ(world_receive(w, "c", &q).code, V2_CODE_INTERNAL_SERVER_ERROR);
     for (int i = 0; i < 2; i++) EXPECT_EQ(beat_as(w, V2_CLIENT_TYPE_SIMPLE_CONSUMER, "c", "g"), V2_CODE_UNRECOGNIZED_CLIENT_TYPE);
     EXPECT_EQ(world_send(w, world_message(w, "Orders", "x"))->status->code, V2_CODE_OK);
     struct world_received r = world_receive(w, "c", &q);
@@ -236,7 +234,7 @@ TEST(grpc_settings, a_receive_that_overtakes_them_is_served_when_they_come)
     EXPECT_EQ(world_send(w, world_message(w, "Orders", "x"))->status->code, V2_CODE_OK);
     world_consumer(w, "c", "g", "Orders");
     EXPECT_EQ(world_received(w, k, 500).count, 1);
-    EXPECT_EQ(world_received(w, other, 3000).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    EXPECT_EQ(world_received(w, other, WORLD_WAIT_MS).code, V2_CODE_MESSAGE_NOT_FOUND);
     grpc_world_stop(w);
 }
 
@@ -244,11 +242,25 @@ TEST(grpc_settings, a_receive_that_waits_for_them_keeps_its_deadline)
 {
     struct grpc_world *w = grpc_world_simple();
     world_topic(w, "Orders", 4, "");
-    EXPECT_EQ(world_received(w, receive_early(w, "c", "1S"), WORLD_WAIT_MS).code, V2_CODE_INTERNAL_SERVER_ERROR);
-    struct grpc_client_call *k = receive_early(w, "c", "6S");
-    sim_run_for(w->sim, 2000);
-    world_consumer(w, "c", "g", "Orders");
+    EXPECT_EQ(world_received(w, receive_early(w, "c", "1S"), WORLD_WAIT_MS).code, V2_CODE_ILLEGAL_POLLING_TIME);
+    struct grpc_client_call *k = receive_early(w, "d", "6S");
+    sim_run_for(w->sim, 1000);
+    world_consumer(w, "d", "g", "Orders");
     EXPECT_EQ(world_received(w, k, WORLD_WAIT_MS).code, V2_CODE_MESSAGE_NOT_FOUND);
+    grpc_world_stop(w);
+}
+
+/* A balancer can send each connection of the Node.js SDK to another proxy. */
+TEST(grpc_settings, a_consumer_whose_settings_are_at_another_proxy_receives_and_acknowledges)
+{
+    struct grpc_world *w = grpc_world_simple();
+    world_topic(w, "Orders", 4, "");
+    struct grpc_client_call *k = receive_early(w, "c", "30S");
+    sim_run_for(w->sim, 2000);
+    EXPECT_EQ(world_send(w, world_message(w, "Orders", "x"))->status->code, V2_CODE_OK);
+    struct world_received r = world_received(w, k, 500);
+    EXPECT_EQ(r.count, 1);
+    EXPECT_EQ(world_ack(w, "c", "g", r.messages[0]), V2_CODE_OK);
     grpc_world_stop(w);
 }
 
