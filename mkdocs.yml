@@ -51,6 +51,7 @@ nav:
       - Install and upgrade:
           - Deploying: operate/deploying.md
           - Maintain a secure cluster: operate/secure-cluster.md
+          - One address for all hosts: operate/shared-address.md
           - From one server to three: operate/one-to-three.md
           - Production checklist: operate/production.md
           - Upgrading: operate/upgrading.md

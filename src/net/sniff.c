@@ -69,8 +69,13 @@ static void give_up(struct newcomer *n, err_t e)
     struct sniffer *s = n->sniffer;
     struct addr remote = n->remote;
     /* A load balancer's check that stays silent, or resets its connection, has not been refused. */
-    if (err_code(e) == ERR_FRAME || err_code(e) == ERR_REFUSED || (e && slice_starts(slice_text(err_text(e)), SLICE("TLS handshake"))))
+    bool is_handshake = e && slice_starts(slice_text(err_text(e)), SLICE("TLS handshake"));
+    if (err_code(e) == ERR_FRAME || err_code(e) == ERR_REFUSED || is_handshake)
         refusal_log_add_connection(&s->loop->tasks, "TCP", &remote, err_text(e));
+    if (err_code(e) == ERR_NETWORK && !is_handshake) {
+        err_drop(e, "such checks come several times a second");
+        e = NULL;
+    }
     stream_close(n->stream);
     release(n);
     s->refused(s->ctx, &remote, e);
