@@ -46,6 +46,15 @@ CLIENTS = [
 ]
 
 
+def install_python_sdk() -> pathlib.Path:
+    """Returns an interpreter that has it."""
+    python = BUILD / "venv/bin/python"
+    if not python.exists():
+        run(sys.executable, "-m", "venv", BUILD / "venv")
+    run(python, "-m", "pip", "install", "--quiet", "-r", PYTHON_REQUIREMENTS)
+    return python
+
+
 def build_host(language: str, home: pathlib.Path) -> list[object]:
     """Returns the host's command. A JVM writes its logs below `home`."""
     BUILD.mkdir(parents=True, exist_ok=True)
@@ -55,11 +64,7 @@ def build_host(language: str, home: pathlib.Path) -> list[object]:
     if language == "go":
         run("go", "build", "-buildvcs=false", "-o", BUILD / "go-host", ".", cwd=HOSTS / "go")
         return [BUILD / "go-host"]
-    python = BUILD / "venv/bin/python"
-    if not python.exists():
-        run(sys.executable, "-m", "venv", BUILD / "venv")
-    run(python, "-m", "pip", "install", "--quiet", "-r", PYTHON_REQUIREMENTS)
-    return [python, HOSTS / "python_sdk.py"]
+    return [install_python_sdk(), HOSTS / "python_sdk.py"]
 
 
 class Event(NamedTuple):

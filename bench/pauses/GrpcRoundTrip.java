@@ -2,6 +2,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import org.apache.rocketmq.client.apis.ClientConfiguration;
 import org.apache.rocketmq.client.apis.ClientServiceProvider;
+import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 
@@ -12,8 +13,13 @@ public final class GrpcRoundTrip {
     public static void main(String[] args) throws Exception {
         String topic = args[1];
         var provider = ClientServiceProvider.loadService();
-        var configuration =
-            ClientConfiguration.newBuilder().setEndpoints(args[0]).enableSsl(false).build();
+        String user = System.getenv("ACCESS_KEY");
+        var builder = ClientConfiguration.newBuilder().setEndpoints(args[0]).enableSsl(user != null);
+        if (user != null) {
+            builder.setCredentialProvider(
+                new StaticSessionCredentialsProvider(user, System.getenv("SECRET_KEY")));
+        }
+        var configuration = builder.build();
         provider.newPushConsumerBuilder()
             .setClientConfiguration(configuration)
             .setConsumerGroup(topic)

@@ -1,19 +1,39 @@
 import java.nio.charset.StandardCharsets;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
+import org.apache.rocketmq.client.ClientConfig;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
+import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueAveragely;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendStatus;
 import org.apache.rocketmq.common.message.Message;
 
 /** A client of bench/recovery; clients.py describes its output: RoundTrip NAMESRV TOPIC. */
 public final class RoundTrip {
+    private static final String USER = System.getenv("ACCESS_KEY");
+
     private RoundTrip() {}
+
+    private static void configure(ClientConfig client, String address) {
+        client.setNamesrvAddr(address);
+        client.setUseTLS(USER != null);
+        if (System.getenv("TUNED") != null) {
+            client.setPollNameServerInterval(1000);
+        }
+    }
 
     public static void main(String[] args) throws Exception {
         String topic = args[1];
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(topic);
-        consumer.setNamesrvAddr(args[0]);
+        var hook = USER == null
+            ? null
+            : new AclClientRPCHook(new SessionCredentials(USER, System.getenv("SECRET_KEY")));
+        var consumer = new DefaultMQPushConsumer(topic, hook, new AllocateMessageQueueAveragely());
+        configure(consumer, args[0]);
+        if (System.getenv("TUNED") != null) {
+            consumer.setPullTimeDelayMillsWhenException(1000);
+        }
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (Message message : messages) {
@@ -22,8 +42,8 @@ public final class RoundTrip {
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         });
         consumer.start();
-        DefaultMQProducer producer = new DefaultMQProducer(topic);
-        producer.setNamesrvAddr(args[0]);
+        var producer = new DefaultMQProducer(topic, hook);
+        configure(producer, args[0]);
         producer.start();
         int number = 0;
         while (true) {

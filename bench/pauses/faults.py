@@ -1,4 +1,4 @@
-"""The faults of bench/recovery. Each returns when the servers have reacted to it."""
+"""The faults of bench/process-faults. Each returns when the servers have reacted to it."""
 
 import contextlib
 import math

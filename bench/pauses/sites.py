@@ -1,4 +1,4 @@
-"""The servers of bench/recovery: three Skylark replicas, or three Java brokers."""
+"""The servers of bench/process-faults: three Skylark replicas, or three Java brokers."""
 
 import json
 import pathlib

@@ -32,11 +32,14 @@ func receive(_ context.Context, messages ...*primitive.MessageExt) (consumer.Con
 func main() {
 	rlog.SetLogLevel("warn")
 	names, topic := strings.Split(os.Args[1], ";"), os.Args[2]
-	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(names), consumer.WithGroupName(topic))
+	user := primitive.Credentials{AccessKey: os.Getenv("ACCESS_KEY"), SecretKey: os.Getenv("SECRET_KEY")}
+	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer(names), consumer.WithGroupName(topic),
+		consumer.WithCredentials(user), consumer.WithTls(!user.IsEmpty()))
 	must(err)
 	must(c.Subscribe(topic, consumer.MessageSelector{}, receive))
 	must(c.Start())
-	p, err := rocketmq.NewProducer(producer.WithNameServer(names))
+	p, err := rocketmq.NewProducer(producer.WithNameServer(names),
+		producer.WithCredentials(user), producer.WithTls(!user.IsEmpty()))
 	must(err)
 	must(p.Start())
 	for number := 0; ; time.Sleep(100 * time.Millisecond) {
