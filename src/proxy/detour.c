@@ -90,9 +90,10 @@ bool detour_reaches_leader(struct detour *detour, int64_t now_ms)
     return !detour->leader.has_failed && !is_silent(&detour->leader, now_ms);
 }
 
-bool detour_is_needless(const struct detour *detour, int64_t now_ms)
+bool detour_is_needless(const struct detour *detour, struct slice leader, int64_t now_ms)
 {
-    return detour->leader.peer && !detour->leader.is_unanswered && now_ms >= detour->until_ms;
+    return slice_eq(slice_text(detour->leader.address), leader) && !detour->leader.is_unanswered &&
+           now_ms >= detour->until_ms;
 }
 
 void detour_done(struct detour *detour)

@@ -36,8 +36,8 @@ struct slice detour_choose(struct detour *detour, const struct route_broker *gro
  * whether that still answers. */
 bool detour_reaches_leader(struct detour *detour, int64_t now_ms);
 
-/* Returns whether the leader has answered its last probe, and no follower is in use. */
-bool detour_is_needless(const struct detour *detour, int64_t now_ms);
+/* Returns whether this leader has answered its last probe, and no follower is in use. */
+bool detour_is_needless(const struct detour *detour, struct slice leader, int64_t now_ms);
 
 /* Closes its connections. It can be used again. */
 void detour_done(struct detour *detour);

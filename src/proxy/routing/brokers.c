@@ -9,7 +9,7 @@
 
 /* Longer than any request waits. */
 enum { RETIRE_MS = 700000 };
-enum { PROBE_MS = 1000, PROBE_TIMEOUT_MS = 3000 };
+enum { PROBE_MS = 1000, PROBE_TIMEOUT_MS = 3000, RELOCATE_MS = 150 };
 
 struct retired {
     struct list_node node;
@@ -69,6 +69,7 @@ void brokers_close(struct brokers *b)
         struct rpc_peer *peer = broker->peer;
         broker->peer = NULL;
         timer_stop(b->proxy->tasks, &broker->probe);
+        timer_stop(b->proxy->tasks, &broker->relocate);
         rpc_peer_free(peer);
         detour_done(&broker->detour);
         run_retries(broker);
@@ -121,17 +122,29 @@ static struct rpc_peer *open_probe(void *proxy, struct slice address)
     return brokers_connect(proxy, address, NULL, rpc_options_default());
 }
 
-/* While the peer is silent, on_suspect() has the route loaded several times a second. After that,
- * the route's regular renewals find the way back to the master. */
+static void relocate(void *ctx)
+{
+    struct broker_peer *b = ctx;
+    facts_locate_broker(&b->proxy->facts, b);
+}
+
+/* Each load of a route advances the detour. Once a follower is in use, the route's regular renewals
+ * find the way back. A new master is doubted too, because a broken link causes elections. */
 struct slice brokers_choose_address(struct brokers *all, const struct route_broker *group, struct slice master)
 {
     struct broker_peer *b = brokers_find(all, group->name);
-    if (!b || !b->peer || !b->is_silent) return master;
+    if (!b || !b->peer || group->addresses.count < 2) return master;
     int64_t now_ms = tasks_mono_ms(all->proxy->tasks);
-    b->is_silent = !detour_is_needless(&b->detour, now_ms);
-    if (b->is_silent) return detour_choose(&b->detour, group, master, now_ms);
-    detour_done(&b->detour);
-    return master;
+    if (detour_is_needless(&b->detour, master, now_ms)) {
+        detour_done(&b->detour);
+        b->is_doubted = false;
+        return master;
+    }
+    b->is_doubted |= !slice_eq(slice_text(b->address), master);
+    if (!b->is_doubted) return master;
+    struct slice address = detour_choose(&b->detour, group, master, now_ms);
+    if (slice_eq(address, master) && !b->relocate.armed) timer_start(all->proxy->tasks, &b->relocate, RELOCATE_MS);
+    return address;
 }
 
 /* A former master that still answers forwards what it gets, so its requests go on. */
@@ -139,7 +152,7 @@ static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
 {
     struct broker_peer *b = ctx;
     if (peer == b->peer && b->is_replicated) {
-        b->is_silent = true;
+        b->is_doubted = true;
         facts_locate_broker(&b->proxy->facts, b);
     }
     if (peer != b->peer && silent) rpc_peer_disconnect(peer);
@@ -207,6 +220,7 @@ struct broker_peer *brokers_put(struct brokers *all, struct slice name, struct s
         b->detour = (struct detour){open_probe, is_local, all->proxy};
         list_init(&b->retries);
         timer_init(&b->pause, run_retries, b);
+        timer_init(&b->relocate, relocate, b);
         timer_init(&b->probe, probe_master, b);
         map_put(&all->by_name, name, b);
     }

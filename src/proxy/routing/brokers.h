@@ -33,8 +33,9 @@ struct broker_peer {
     struct timer pause;             /* armed while there are some */
     struct timer probe;             /* armed while a long poll may wait at a replicated group */
     int64_t probe_until_ms;         /* mono */
-    struct detour detour;           /* in use from a silence of the master until it answers again */
-    bool is_silent;
+    struct detour detour;           /* in use while `is_doubted` */
+    bool is_doubted;                /* Its master is new or was silent, and has not answered a probe since. */
+    struct timer relocate;          /* armed until the master or a follower answers */
     int64_t clock_gap_ms;           /* how far its last pop time was ahead, unless only a little */
 };
 
