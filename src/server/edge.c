@@ -398,6 +398,7 @@ static void scrape_proxy(void *ctx, struct scrape *s)
     metric_page_put_totals(&s->page, &e->metrics, true);
     certificate_expiry_put_metrics(&s->page, &e->metrics);
     metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_UP, NULL, 1);
+    metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_CUT_OFF, NULL, isolation_monitor_is_cut_off(e->isolation));
     put_connections(e, s);
     if (e->gateway) gateway_put_metrics(e->gateway, &e->metrics, &s->page);
     for (size_t at = 0; metric_page_put_series(&s->page, &e->metrics, METRIC_GRPC_LATENCY, &at, SERIES_MAX);) {}
