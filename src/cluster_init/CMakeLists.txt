@@ -20,10 +20,13 @@ const struct host_template host_templates[] = {\n${rows}    {0},\n};\n")
 room(cluster_init
   SOURCES
     authority.c
+    backup.c
     command.c
     directory.c
+    host_list.c
     instructions.c
     plan.c
+    render.c
     ${CMAKE_CURRENT_BINARY_DIR}/templates.c
   LIBS OpenSSL::Crypto
-  USES os)
+  USES os object_store)

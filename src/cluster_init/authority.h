@@ -2,7 +2,7 @@
 #ifndef SKYLARK_CLUSTER_INIT_AUTHORITY_H
 #define SKYLARK_CLUSTER_INIT_AUTHORITY_H
 
-#include "cluster_init/plan.h"
+#include "cluster_init/host_list.h"
 
 /* Apple's systems refuse a server certificate that is valid for more than 825 days. */
 enum { AUTHORITY_DAYS = 7300, AUTHORITY_HOST_DAYS = 820 };

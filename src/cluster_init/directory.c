@@ -1,9 +1,13 @@
 #include "cluster_init/directory.h"
 
+#include "base/hex.h"
 #include "cluster_init/authority.h"
+#include "cluster_init/render.h"
 #include "cluster_init/templates.h"
+#include "object_store/seal.h"
 #include "os/file.h"
 #include "os/private_directory.h"
+#include "os/random.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -11,11 +15,17 @@
 #include <stdlib.h>
 
 #define STATE_FILE "cluster.state"
+#define BACKUP_KEY_FILE "backup.key"
+#define BACKUP_CA_FILE "backup-ca.crt"
 
-enum { FILE_MAX_BYTES = 1 << 16 };
+/* What every host gets from the admin's directory. */
+struct shared_files {
+    struct key_pair authority;
+    struct buf backup_key, backup_ca;
+};
 
 struct path {
-    char text[PATH_MAX + 2 * PLAN_HOST_BYTES];
+    char text[PATH_MAX + 2 * HOST_BYTES];
 };
 
 static struct path path_of(const struct cluster_directory *d, const char *owner, const char *name)
@@ -29,7 +39,7 @@ static struct path path_of(const struct cluster_directory *d, const char *owner,
 static err_t load(struct path path, struct buf *out)
 {
     if (!private_directory_may_have(path.text)) return NULL;
-    return fs_read_file(fs_real(), path.text, FILE_MAX_BYTES, out);
+    return fs_read_file(fs_real(), path.text, BACKUP_FILE_MAX_BYTES, out);
 }
 
 static err_t save(struct path path, const struct buf *text)
@@ -67,81 +77,81 @@ static err_t provide_pair(struct cluster_directory *d, const char *owner, bool r
     return e ? e : save(certificate, &pair->certificate);
 }
 
+static err_t generate_backup_key(struct buf *out)
+{
+    uint8_t bytes[SEAL_KEY_BYTES];
+    char text[2 * SEAL_KEY_BYTES + 1];
+    if (!random_secret(bytes, sizeof bytes))
+        return err_new(ERR_IO, "the kernel gives no random bytes");
+    hex_encode(slice_of(bytes, sizeof bytes), HEX_LOWER, text);
+    buf_printf(out, "%s\n", text);
+    return NULL;
+}
+
+/* An existing key is kept: the tutorial of version 0.4.0 made one under this name. */
+static err_t provide_backup_key(struct cluster_directory *d, struct buf *key)
+{
+    struct path path = path_of(d, ADMIN_DIRECTORY, BACKUP_KEY_FILE);
+    struct seal_keys keys;
+    d->has_new_backup_key = !d->had_backup && !private_directory_may_have(path.text);
+    err_t e = d->has_new_backup_key ? generate_backup_key(key) : load(path, key);
+    if (e) return e;
+    e = seal_keys_parse(buf_slice(key), &keys);
+    seal_keys_wipe(&keys);
+    if (!e) return save(path, key);
+    err_drop(e, "its advice to create a key would lose the backup");
+    return err_new(ERR_CONFIG,
+                   "%s is missing or damaged; restore it, or copy a host's backupKeyFile there",
+                   path.text);
+}
+
+static err_t provide_backup_ca(struct cluster_directory *d, const struct buf *given, struct buf *ca)
+{
+    struct path path = path_of(d, ADMIN_DIRECTORY, BACKUP_CA_FILE);
+    err_t e = load(path, ca);
+    if (e || !given->n || slice_eq(buf_slice(given), buf_slice(ca))) return e;
+    buf_clear(ca);
+    buf_put_slice(ca, buf_slice(given));
+    d->plan.revision++;
+    return save(path, ca);
+}
+
 /* --- a host's files --- */
 
-static bool skip(const char **text, const char *prefix)
-{
-    if (strncmp(*text, prefix, strlen(prefix)) != 0) return false;
-    *text += strlen(prefix);
-    return true;
-}
-
-/* A gRPC route needs no setting, because it repeats the address that the client has dialled. */
-static void render_address_settings(const struct plan *plan, const char *host, struct buf *out)
-{
-    buf_printf(out, "consoleAllowedHosts=%s", host);
-    if (!plan->addresses.count) return;
-    buf_put_u8(out, ',');
-    host_list_join(&plan->addresses, "", ',', out);
-    buf_printf(out, "\nremotingAccessAddr=%s", plan->addresses.names[0]);
-}
-
-/* Other names between @ signs stay, for the install script to replace. */
-static void render(const char *text, const struct plan *plan, const char *host, struct buf *out)
-{
-    while (*text) {
-        if (skip(&text, "@HOST@"))
-            buf_put_text(out, host);
-        else if (skip(&text, "@HOSTS@"))
-            host_list_join(&plan->hosts, "", ' ', out);
-        else if (skip(&text, "@ADDRESSES@"))
-            host_list_join(&plan->addresses, "", ' ', out);
-        else if (skip(&text, "@ADDRESS_SETTINGS@"))
-            render_address_settings(plan, host, out);
-        else if (skip(&text, "@CONSISTENCY@\n"))
-            buf_put_text(out, plan->has_default_mode ? "" : "subscriptionConsistency=isolate\n");
-        else if (skip(&text, "@NAME_SERVERS@"))
-            host_list_join(&plan->hosts, ":9876", ';', out);
-        else if (skip(&text, "@ETCD_ENDPOINTS@"))
-            host_list_join(&plan->hosts, ":2479", ',', out);
-        else if (skip(&text, "@FOUNDERS@"))
-            host_list_join(&plan->founders, "", ' ', out);
-        else if (skip(&text, "@RETIRED@"))
-            host_list_join(&plan->retired, "", ' ', out);
-        else if (skip(&text, "@SOURCE@"))
-            host_list_join(&plan->source, "", ' ', out);
-        else if (skip(&text, "@REVISION@"))
-            buf_put_i64_text(out, plan->revision);
-        else if (skip(&text, "@ID@"))
-            buf_put_text(out, plan->tokens[PLAN_ID]);
-        else if (skip(&text, "@ADMIN_PASSWORD@"))
-            buf_put_text(out, plan->tokens[PLAN_ADMIN]);
-        else if (skip(&text, "@INNER_PASSWORD@"))
-            buf_put_text(out, plan->tokens[PLAN_INNER]);
-        else if (skip(&text, "@ETCD_ROOT_PASSWORD@"))
-            buf_put_text(out, plan->tokens[PLAN_ETCD_ROOT]);
-        else if (skip(&text, "@ETCD_PASSWORD@"))
-            buf_put_text(out, plan->tokens[PLAN_ETCD_USER]);
-        else
-            buf_put_u8(out, (uint8_t)*text++);
-    }
-}
-
 static err_t write_host(struct cluster_directory *d, const char *host, bool renew,
-                        const struct key_pair *authority)
+                        const struct shared_files *shared)
 {
     struct key_pair pair = {0};
-    err_t e = provide_pair(d, host, renew, authority, &pair);
+    struct render_input input = {&d->plan, host, shared->backup_ca.n > 0};
+    err_t e = provide_pair(d, host, renew, &shared->authority, &pair);
     key_pair_done(&pair);
     if (!e) e = private_directory_restrict(path_of(d, host, "").text);
-    if (!e) e = save(path_of(d, host, "ca.crt"), &authority->certificate);
+    if (!e) e = save(path_of(d, host, "ca.crt"), &shared->authority.certificate);
+    if (!e && shared->backup_key.n)
+        e = save(path_of(d, host, BACKUP_KEY_FILE), &shared->backup_key);
+    if (!e && shared->backup_ca.n) e = save(path_of(d, host, BACKUP_CA_FILE), &shared->backup_ca);
     for (const struct host_template *file = host_templates; !e && file->name; file++) {
         struct buf text = BUF_EMPTY;
-        render(file->text, &d->plan, host, &text);
+        render_template(file->text, &input, &text);
         e = save(path_of(d, host, file->name), &text);
         buf_wipe(&text);
     }
     return e ? e : private_directory_restrict(path_of(d, host, "install").text);
+}
+
+static err_t write_hosts(struct cluster_directory *d, bool renew, const struct shared_files *shared)
+{
+    struct host_list hosts;
+    err_t e = NULL;
+    plan_list_hosts(&d->plan, &hosts);
+    for (size_t i = 0; !e && i < hosts.count; i++) {
+        e = write_host(d, hosts.names[i], renew, shared);
+    }
+    for (size_t i = 0; !e && i < d->plan.retired.count; i++) {
+        struct path script = path_of(d, d->plan.retired.names[i], "install");
+        if (remove(script.text) && errno != ENOENT) e = system_error(script.text);
+    }
+    return e;
 }
 
 /* --- the admin's files --- */
@@ -210,6 +220,7 @@ static err_t make_plan(struct cluster_directory *d, const struct plan_request *r
                       : plan_decode(&d->plan, buf_slice(&text), state.text);
     buf_wipe(&text);
     if (e) return e;
+    d->had_backup = backup_is_on(&d->plan.backup);
     if (!d->is_new) return plan_update(&d->plan, request);
     if (!is_used) return plan_create(&d->plan, request);
     return err_new(ERR_USAGE,
@@ -218,22 +229,22 @@ static err_t make_plan(struct cluster_directory *d, const struct plan_request *r
                    d->path);
 }
 
-static err_t write_files(struct cluster_directory *d, bool renew)
+/* The keys are saved before the state that needs them. */
+static err_t write_files(struct cluster_directory *d, const struct plan_request *request)
 {
-    struct key_pair authority = {0};
+    struct shared_files shared = {0};
+    bool has_backup = backup_is_on(&d->plan.backup);
     d->days_left = AUTHORITY_DAYS;
-    err_t e = provide_pair(d, ADMIN_DIRECTORY, d->is_new, &authority, &authority);
+    err_t e = provide_pair(d, ADMIN_DIRECTORY, d->is_new, &shared.authority, &shared.authority);
+    if (!e && has_backup) e = provide_backup_key(d, &shared.backup_key);
+    if (!e && has_backup) e = provide_backup_ca(d, &request->backup.ca, &shared.backup_ca);
     if (!e) e = write_state(d);
     if (!e) e = write_credentials(d);
     if (!e) e = write_profile(d);
-    for (size_t i = 0; !e && i < d->plan.hosts.count; i++) {
-        e = write_host(d, d->plan.hosts.names[i], renew, &authority);
-    }
-    for (size_t i = 0; !e && i < d->plan.retired.count; i++) {
-        struct path script = path_of(d, d->plan.retired.names[i], "install");
-        if (remove(script.text) && errno != ENOENT) e = system_error(script.text);
-    }
-    key_pair_done(&authority);
+    if (!e) e = write_hosts(d, request->renew || request->removed_addresses.count, &shared);
+    key_pair_done(&shared.authority);
+    buf_wipe(&shared.backup_key);
+    buf_done(&shared.backup_ca);
     return e;
 }
 
@@ -268,6 +279,6 @@ err_t cluster_directory_write(struct cluster_directory *directory,
     err_t e = find_directory(directory, request);
     if (!e) e = private_directory_lock(directory->path);
     if (!e) e = make_plan(directory, request);
-    if (!e) e = write_files(directory, request->renew || request->removed_addresses.count);
+    if (!e) e = write_files(directory, request);
     return e;
 }

@@ -13,6 +13,8 @@ struct cluster_directory {
     char path[PATH_MAX]; /* It is absolute. */
     struct plan plan;
     bool is_new;
+    bool had_backup; /* An earlier run has set up the backup. */
+    bool has_new_backup_key;
     int days_left; /* This counts to the first expiry of a certificate. */
 };
 

@@ -18,6 +18,11 @@ static void print_summary(const struct cluster_directory *d)
            d->path);
     puts("Back up " ADMIN_DIRECTORY
          " there, and keep it private: it has the certificate authority's key.");
+    if (d->has_new_backup_key)
+        puts("It also has the backup's NEW key, backup.key. Nothing can be restored without that.");
+    if (!backup_is_on(&d->plan.backup))
+        puts("These files set up no backup; --backup-bucket adds one, or takes over that of the "
+             "hosts.");
     if (d->days_left > 0)
         printf("The certificates expire in %d days; --renew renews them.\n", d->days_left);
     else
@@ -47,18 +52,43 @@ static void print_balancers(const struct plan *plan)
          "http://HOST:5557/readyz/proxy.");
 }
 
-/* A new host comes first, so that the others can restart. A single server comes last, so that it
- * serves until etcd is ready. */
+enum install_turn { TURN_NEW, TURN_ADDED_GROUP, TURN_FIRST_GROUP, TURN_SOURCE, TURNS };
+
+/* A new host comes first, so that the others can restart. Added groups register with a new name
+ * server before the proxies ask it. A single server comes last, so that it serves until etcd is
+ * ready. */
+static enum install_turn choose_turn(const struct plan *plan, const struct plan_request *request,
+                                     const char *host)
+{
+    if (host_list_has(request->adds_group ? &request->hosts : &request->add, host)) return TURN_NEW;
+    if (plan_find_group(plan, host)) return TURN_ADDED_GROUP;
+    return host_list_has(&plan->source, host) ? TURN_SOURCE : TURN_FIRST_GROUP;
+}
+
+static void print_group_change(const struct plan *plan, const struct plan_request *request)
+{
+    if (request->removed_group)
+        printf("\nIf %s still serves, first drain it with 'skylark admin broker drain', and remove "
+               "it\n"
+               "with 'skylark admin broker remove'. Then erase its hosts.\n",
+               request->removed_group);
+    if (!request->adds_group) return;
+    printf("\nThe broker group %s gets the cluster's users, and its topics that are not ordered.\n"
+           "To spread an ordered topic over it, use 'skylark admin topic resize --brokers'.\n",
+           plan_find_group(plan, request->hosts.names[0])->name);
+    if (plan->source.count) puts("Run 'skylark admin cluster adopt' first, if you never have.");
+}
+
 static void print_installs(const struct plan *plan, const struct plan_request *request)
 {
+    struct host_list hosts;
+    plan_list_hosts(plan, &hosts);
     puts("\nEach host needs Skylark's tarball, or its package with etcd-server and etcd-client.\n"
          "Copy each host's directory to that host, for example with scp -r, and run there:\n");
-    for (int turn = 0; turn < 3; turn++) {
-        for (size_t i = 0; i < plan->hosts.count; i++) {
-            const char *host = plan->hosts.names[i];
-            int own_turn =
-                host_list_has(&request->add, host) ? 0 : 1 + host_list_has(&plan->source, host);
-            if (own_turn == turn) printf("    sudo sh %s/install\n", host);
+    for (enum install_turn turn = 0; turn < TURNS; turn++) {
+        for (size_t i = 0; i < hosts.count; i++) {
+            if (choose_turn(plan, request, hosts.names[i]) == turn)
+                printf("    sudo sh %s/install\n", hosts.names[i]);
         }
     }
     if (request->add.count)
@@ -72,21 +102,24 @@ static void print_installs(const struct plan *plan, const struct plan_request *r
 
 static void print_checks(const struct cluster_directory *d, const struct plan_request *request)
 {
+    const char *old = request->replace.names[0];
+    bool replaces_proxy =
+        request->replace.count && host_list_has(&d->plan.hosts, request->add.names[0]);
     printf("\nThen, on this machine:\n\n    export SKYLARK_PROFILES=");
     print_shell_word(d->path);
     puts("/" ADMIN_DIRECTORY "/profiles SKYLARK_PROFILE=admin");
     if (request->source.count) puts("    skylark admin cluster adopt");
-    if (request->replace.count) {
-        const char *old = request->replace.names[0];
+    if (request->replace.count)
         printf("    skylark admin replica replace %s --with %s\n", old, request->add.names[0]);
+    if (replaces_proxy) {
         printf("    skylark admin cluster forget %s:8081 --yes\n", old);
         printf("    skylark admin cluster forget %s:9876 --yes\n", old);
     }
     puts("    skylark admin doctor --probe");
-    if (request->replace.count)
+    if (replaces_proxy)
         printf(
             "\nSwitch %s off before 'cluster forget'. Skip a step that does not know that host.\n",
-            request->replace.names[0]);
+            old);
 }
 
 static void print_user_example(void)
@@ -144,8 +177,9 @@ void instructions_print(const struct cluster_directory *directory,
                         const struct plan_request *request)
 {
     print_summary(directory);
+    print_group_change(&directory->plan, request);
     print_installs(&directory->plan, request);
     print_checks(directory, request);
-    if (!request->renew && !request->add.count) print_user_example();
+    if (directory->is_new) print_user_example();
     print_addresses(&directory->plan);
 }

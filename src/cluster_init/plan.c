@@ -1,105 +1,58 @@
 #include "cluster_init/plan.h"
 
-#include "base/addr.h"
 #include "base/config/config_file.h"
 #include "base/hex.h"
-#include "base/printable.h"
 #include "os/random.h"
 
 #include <ctype.h>
 #include <stdio.h>
 
-enum { LABEL_MAX_BYTES = 63 };
+#define FIRST_GROUP "broker-a"
+
+_Static_assert((1 + PLAN_MAX_ADDED_GROUPS) * PLAN_MAX_HOSTS <= HOST_LIST_MAX,
+               "one list holds all hosts");
 
 static const char *const token_keys[PLAN_TOKENS] = {"id", "adminPassword", "innerPassword",
                                                     "etcdRootPassword", "etcdPassword"};
 
-bool host_is_address(const char *host)
+const struct added_group *plan_find_group(const struct plan *plan, const char *host)
 {
-    struct addr address;
-    char text[PLAN_HOST_BYTES + 2];
-    snprintf(text, sizeof text, "%.253s:1", host);
-    err_t e = addr_parse(slice_text(text), &address);
-    bool is_address = !e && !address.v6;
-    err_free(e);
-    return is_address;
-}
-
-static bool is_host(const char *host)
-{
-    size_t length = strlen(host);
-    if (strspn(host, "0123456789.") == length) return host_is_address(host);
-    if (strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-") != length) return false;
-    for (struct slice rest = slice_text(host), label; slice_split(&rest, '.', &label);) {
-        if (!label.n || label.n > LABEL_MAX_BYTES) return false;
-        if (label.p[0] == '-' || label.p[label.n - 1] == '-') return false;
+    for (size_t i = 0; i < plan->group_count; i++) {
+        if (host_list_has(&plan->groups[i].hosts, host)) return &plan->groups[i];
     }
-    return host[length - 1] != '.';
-}
-
-static bool is_local_only(const char *host)
-{
-    if (!host_is_address(host)) return !strcmp(host, "localhost");
-    return !strncmp(host, "127.", 4) || !strncmp(host, "0.", 2);
-}
-
-static err_t refuse_name(struct slice name)
-{
-    struct buf shown = BUF_EMPTY;
-    put_printable(&shown, slice_of(name.p, name.n < PLAN_HOST_BYTES ? name.n : PLAN_HOST_BYTES));
-    err_t e = err_new(ERR_USAGE,
-                      "\"%.*s\" is not a host name or an IPv4 address; separate hosts with spaces, "
-                      "and give no user or port",
-                      SLICE_ARG(buf_slice(&shown)));
-    buf_done(&shown);
-    return e;
-}
-
-err_t host_list_add(struct host_list *list, struct slice name)
-{
-    char host[PLAN_HOST_BYTES] = "";
-    for (size_t i = 0; i < name.n && i < sizeof host - 1; i++) {
-        host[i] = (char)tolower(name.p[i]);
-    }
-    if (strlen(host) != name.n || !is_host(host)) return refuse_name(name);
-    if (is_local_only(host)) return err_new(ERR_USAGE, "the other hosts cannot reach %s", host);
-    if (host_list_has(list, host)) return err_new(ERR_USAGE, "%s is named twice", host);
-    if (list->count == PLAN_MAX_RETIRED) return err_new(ERR_USAGE, "there are too many hosts");
-    memcpy(list->names[list->count++], host, sizeof host);
     return NULL;
 }
 
-bool host_list_has(const struct host_list *list, const char *host)
+void plan_list_hosts(const struct plan *plan, struct host_list *out)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        if (!strcmp(list->names[i], host)) return true;
+    *out = plan->hosts;
+    for (size_t i = 0; i < plan->group_count; i++) {
+        const struct host_list *hosts = &plan->groups[i].hosts;
+        memcpy(out->names[out->count], hosts->names, hosts->count * HOST_BYTES);
+        out->count += hosts->count;
     }
-    return false;
 }
 
-static void remove_host(struct host_list *list, const char *host)
+/* Returns the hosts of the group that has this host, or NULL. */
+static struct host_list *find_replicas(struct plan *plan, const char *host)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < list->count; i++) {
-        if (strcmp(list->names[i], host) != 0)
-            memmove(list->names[kept++], list->names[i], PLAN_HOST_BYTES);
-    }
-    list->count = kept;
+    const struct added_group *group = plan_find_group(plan, host);
+    if (group) return &plan->groups[group - plan->groups].hosts;
+    return host_list_has(&plan->hosts, host) ? &plan->hosts : NULL;
 }
 
-void host_list_join(const struct host_list *list, const char *suffix, char separator,
-                    struct buf *out)
+static struct added_group *find_named_group(struct plan *plan, const char *name)
 {
-    for (size_t i = 0; i < list->count; i++) {
-        if (i) buf_put_u8(out, (uint8_t)separator);
-        buf_printf(out, "%s%s", list->names[i], suffix);
+    for (size_t i = 0; i < plan->group_count; i++) {
+        if (!strcmp(plan->groups[i].name, name)) return &plan->groups[i];
     }
+    return NULL;
 }
 
 static err_t check_count(size_t count)
 {
     if (count >= PLAN_MIN_HOSTS && count <= PLAN_MAX_HOSTS) return NULL;
-    return err_new(ERR_USAGE, "a cluster has %d to %d hosts, not %zu%s", PLAN_MIN_HOSTS,
+    return err_new(ERR_USAGE, "a broker group has %d to %d hosts, not %zu%s", PLAN_MIN_HOSTS,
                    PLAN_MAX_HOSTS, count,
                    count < PLAN_MIN_HOSTS ? ": a majority must remain when one fails" : "");
 }
@@ -110,7 +63,7 @@ static err_t change_addresses(struct plan *plan, const struct plan_request *requ
         const char *address = request->removed_addresses.names[i];
         if (!host_list_has(&plan->addresses, address))
             return err_new(ERR_USAGE, "%s is not a shared address of this cluster", address);
-        remove_host(&plan->addresses, address);
+        host_list_remove(&plan->addresses, address);
         plan->revision++;
     }
     for (size_t i = 0; i < request->addresses.count; i++) {
@@ -124,16 +77,24 @@ static err_t change_addresses(struct plan *plan, const struct plan_request *requ
         plan->revision++;
     }
     for (size_t i = 0; i < plan->addresses.count; i++) {
-        if (host_list_has(&plan->hosts, plan->addresses.names[i]))
+        if (find_replicas(plan, plan->addresses.names[i]))
             return err_new(ERR_USAGE, "%s cannot be both a host and a shared address",
                            plan->addresses.names[i]);
     }
     return NULL;
 }
 
+static err_t change_backup(struct plan *plan, const struct plan_request *request)
+{
+    struct backup_settings before = plan->backup;
+    err_t e = backup_settings_update(&plan->backup, &request->backup);
+    plan->revision += memcmp(&before, &plan->backup, sizeof before) != 0;
+    return e;
+}
+
 err_t plan_create(struct plan *plan, const struct plan_request *request)
 {
-    if (request->renew || request->add.count)
+    if (request->renew || request->add.count || request->adds_group || request->removed_group)
         return err_new(ERR_USAGE,
                        "%s holds no cluster; name the directory of the first run with --out",
                        request->directory);
@@ -151,7 +112,8 @@ err_t plan_create(struct plan *plan, const struct plan_request *request)
             return err_new(ERR_IO, "the kernel gives no random bytes");
         hex_encode(slice_of(bytes, sizeof bytes), HEX_LOWER, plan->tokens[i]);
     }
-    return change_addresses(plan, request);
+    e = change_addresses(plan, request);
+    return e ? e : change_backup(plan, request);
 }
 
 /* The command line may list the hosts from before its own change, or those after it. */
@@ -168,32 +130,130 @@ static bool is_covered(const struct host_list *some, const struct host_list *all
 
 static err_t check_same_hosts(const struct plan *plan, const struct plan_request *request)
 {
-    if (!request->hosts.count) return NULL;
+    if (!request->hosts.count || request->adds_group) return NULL;
     if (is_covered(&plan->hosts, &request->hosts, request) &&
         is_covered(&request->hosts, &plan->hosts, request))
         return NULL;
     struct buf hosts = BUF_EMPTY;
     host_list_join(&plan->hosts, "", ' ', &hosts);
     err_t e = err_new(ERR_USAGE,
-                      "%s holds the cluster of %.*s. To change it, use --add NEW, or --add NEW "
-                      "--replace OLD. If no host is installed yet, start again with another --out",
+                      "%s holds the cluster of %.*s. To change it, use --add NEW, --add NEW "
+                      "--replace OLD, or --add-group. If no host is installed yet, start again "
+                      "with another --out",
                       request->directory, SLICE_ARG(buf_slice(&hosts)));
     buf_done(&hosts);
     return e;
 }
 
-static err_t retire_host(struct plan *plan, const char *old, const char *successor)
+static err_t admit_host(struct plan *plan, struct host_list *replicas, const char *host)
 {
+    if (find_replicas(plan, host))
+        return err_new(ERR_USAGE, "%s is already a host of another broker group", host);
+    host_list_remove(&plan->retired, host);
+    plan->revision++;
+    return host_list_add(replicas, slice_text(host));
+}
+
+static err_t replace_host(struct plan *plan, const char *old, const char *successor)
+{
+    struct host_list *replicas = find_replicas(plan, old);
     if (!strcmp(old, successor))
         return err_new(ERR_USAGE, "a new machine with the old name needs only %s/install", old);
-    if (host_list_has(&plan->retired, old) && host_list_has(&plan->hosts, successor)) return NULL;
-    if (!host_list_has(&plan->hosts, old))
-        return err_new(ERR_USAGE, "%s is not a host of this cluster", old);
-    if (host_list_has(&plan->hosts, successor))
+    if (host_list_has(&plan->retired, old) && find_replicas(plan, successor)) return NULL;
+    if (!replicas) return err_new(ERR_USAGE, "%s is not a host of this cluster", old);
+    if (find_replicas(plan, successor))
         return err_new(ERR_USAGE, "%s is already a host, so it cannot replace %s", successor, old);
-    remove_host(&plan->hosts, old);
+    host_list_remove(replicas, old);
+    err_t e = admit_host(plan, replicas, successor);
+    return e ? e : host_list_add(&plan->retired, slice_text(old));
+}
+
+static err_t add_host(struct plan *plan, const char *host, const char *group_name)
+{
+    struct host_list *replicas = &plan->hosts;
+    if (group_name && strcmp(group_name, FIRST_GROUP) != 0) {
+        struct added_group *group = find_named_group(plan, group_name);
+        if (!group) return err_new(ERR_USAGE, "--group must name a group from --add-group");
+        replicas = &group->hosts;
+    }
+    err_t e = host_list_has(replicas, host) ? NULL : admit_host(plan, replicas, host);
+    return e ? e : check_count(replicas->count);
+}
+
+/* The name needs no quoting in a script. */
+static bool is_group_name(struct slice name)
+{
+    for (size_t i = 0; i < name.n; i++) {
+        if (!isalnum(name.p[i]) && !(i && (name.p[i] == '-' || name.p[i] == '_'))) return false;
+    }
+    return name.n && name.n < PLAN_GROUP_NAME_BYTES;
+}
+
+static err_t append_group(struct plan *plan, struct slice name, const struct host_list *hosts)
+{
+    if (plan->group_count == PLAN_MAX_ADDED_GROUPS)
+        return err_new(ERR_USAGE, "at most %d broker groups can be added", PLAN_MAX_ADDED_GROUPS);
+    if (!is_group_name(name))
+        return err_new(ERR_USAGE, "a broker group's name has up to %d letters, digits, - and _",
+                       PLAN_GROUP_NAME_BYTES - 1);
+    struct added_group *group = &plan->groups[plan->group_count];
+    *group = (struct added_group){.hosts = *hosts};
+    memcpy(group->name, name.p, name.n);
+    if (!strcmp(group->name, FIRST_GROUP) || find_named_group(plan, group->name))
+        return err_new(ERR_USAGE, "the cluster already has a broker group %s", group->name);
+    for (size_t i = 0; i < hosts->count; i++) {
+        if (find_replicas(plan, hosts->names[i]))
+            return err_new(ERR_USAGE, "%s is already a host; a new broker group needs new hosts",
+                           hosts->names[i]);
+    }
+    err_t e = check_count(hosts->count);
+    plan->group_count += !e;
+    return e;
+}
+
+static bool repeats_group(const struct plan *plan, const struct plan_request *request)
+{
+    const struct added_group *group = plan_find_group(plan, request->hosts.names[0]);
+    if (!group || (request->group && strcmp(request->group, group->name) != 0)) return false;
+    return is_covered(&group->hosts, &request->hosts, request) &&
+           is_covered(&request->hosts, &group->hosts, request);
+}
+
+static err_t add_group(struct plan *plan, const struct plan_request *request)
+{
+    if (repeats_group(plan, request)) return NULL;
+    char next[] = FIRST_GROUP;
+    do {
+        next[sizeof next - 2]++;
+    } while (find_named_group(plan, next));
+    for (size_t i = 0; i < request->hosts.count; i++) {
+        host_list_remove(&plan->retired, request->hosts.names[i]);
+    }
     plan->revision++;
-    return host_list_add(&plan->retired, slice_text(old));
+    return append_group(plan, slice_text(request->group ? request->group : next), &request->hosts);
+}
+
+static err_t remove_group(struct plan *plan, const char *name)
+{
+    struct added_group *group = find_named_group(plan, name);
+    if (!group) return err_new(ERR_USAGE, "--remove-group must name a group from --add-group");
+    err_t e = NULL;
+    for (size_t i = 0; !e && i < group->hosts.count; i++) {
+        e = host_list_add(&plan->retired, slice_text(group->hosts.names[i]));
+    }
+    const struct added_group *last = &plan->groups[--plan->group_count];
+    memmove(group, group + 1, (size_t)(last - group) * sizeof *group);
+    plan->revision++;
+    return e;
+}
+
+static err_t change_hosts(struct plan *plan, const struct plan_request *request)
+{
+    const char *added = request->add.names[0];
+    if (request->replace.count) return replace_host(plan, request->replace.names[0], added);
+    if (request->add.count) return add_host(plan, added, request->group);
+    if (request->adds_group) return add_group(plan, request);
+    return request->removed_group ? remove_group(plan, request->removed_group) : NULL;
 }
 
 err_t plan_update(struct plan *plan, const struct plan_request *request)
@@ -203,17 +263,13 @@ err_t plan_update(struct plan *plan, const struct plan_request *request)
                        "only a new cluster can take in a server, and the one in %s may already "
                        "run; repeat the command with another --out",
                        request->directory);
-    const char *added = request->add.names[0];
-    err_t e = check_same_hosts(plan, request);
-    if (!e && request->replace.count) e = retire_host(plan, request->replace.names[0], added);
-    if (!e && request->add.count && !host_list_has(&plan->hosts, added)) {
-        remove_host(&plan->retired, added);
-        plan->revision++;
-        e = host_list_add(&plan->hosts, slice_text(added));
-    }
+    err_t e = check_count(plan->hosts.count);
+    if (!e) e = check_same_hosts(plan, request);
+    if (!e) e = change_hosts(plan, request);
     if (!e) e = change_addresses(plan, request);
+    if (!e) e = change_backup(plan, request);
     plan->revision += request->renew;
-    return e ? e : check_count(plan->hosts.count);
+    return e;
 }
 
 static void encode_hosts(const char *key, const struct host_list *list, struct buf *out)
@@ -232,6 +288,12 @@ void plan_encode(const struct plan *plan, struct buf *out)
     encode_hosts("retired", &plan->retired, out);
     encode_hosts("source", &plan->source, out);
     encode_hosts("address", &plan->addresses, out);
+    for (size_t i = 0; i < plan->group_count; i++) {
+        buf_printf(out, "group=%s ", plan->groups[i].name);
+        host_list_join(&plan->groups[i].hosts, "", ' ', out);
+        buf_put_u8(out, '\n');
+    }
+    backup_settings_encode(&plan->backup, out);
     for (size_t i = 0; i < PLAN_TOKENS; i++) {
         buf_printf(out, "%s=%s\n", token_keys[i], plan->tokens[i]);
     }
@@ -248,6 +310,18 @@ static err_t decode_token(struct slice value, char *out)
     return NULL;
 }
 
+static err_t decode_group(struct plan *plan, struct slice words)
+{
+    struct host_list hosts = {0};
+    struct slice name = SLICE(""), host;
+    err_t e = NULL;
+    slice_split(&words, ' ', &name);
+    while (!e && slice_split(&words, ' ', &host)) {
+        e = host_list_add(&hosts, host);
+    }
+    return e ? e : append_group(plan, name, &hosts);
+}
+
 static err_t decode_entry(void *ctx, struct slice key, struct slice value, int line)
 {
     struct plan *plan = ctx;
@@ -257,6 +331,8 @@ static err_t decode_entry(void *ctx, struct slice key, struct slice value, int l
     if (slice_eq(key, SLICE("retired"))) return host_list_add(&plan->retired, value);
     if (slice_eq(key, SLICE("source"))) return host_list_add(&plan->source, value);
     if (slice_eq(key, SLICE("address"))) return host_list_add(&plan->addresses, value);
+    if (slice_eq(key, SLICE("group"))) return decode_group(plan, value);
+    if (backup_settings_decode(&plan->backup, key, value)) return NULL;
     if (slice_eq(key, SLICE("consistency")) && slice_eq(value, SLICE("default"))) {
         plan->has_default_mode = true;
         return NULL;

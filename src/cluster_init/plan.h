@@ -1,28 +1,32 @@
-/* plan.h: a cluster's hosts and passwords, and how a run may change them. No file I/O. */
+/* plan.h: a cluster's hosts, passwords and backup, and how a run may change them. No file I/O. */
 #ifndef SKYLARK_CLUSTER_INIT_PLAN_H
 #define SKYLARK_CLUSTER_INIT_PLAN_H
 
-#include "base/buf.h"
+#include "cluster_init/backup.h"
+#include "cluster_init/host_list.h"
 
 enum {
     PLAN_MIN_HOSTS = 3,
     PLAN_MAX_HOSTS = 7,
-    PLAN_MAX_RETIRED = 64,
+    PLAN_MAX_ADDED_GROUPS = 8,
     PLAN_MAX_ADDRESSES = 8,
-    PLAN_HOST_BYTES = 254,
+    PLAN_GROUP_NAME_BYTES = 64,
     PLAN_TOKEN_BYTES = 33,
-};
-
-/* Names are in lower case, and need no quoting in a path, a URL, a script or a unit. */
-struct host_list {
-    char names[PLAN_MAX_RETIRED][PLAN_HOST_BYTES];
-    size_t count;
 };
 
 enum plan_token { PLAN_ID, PLAN_ADMIN, PLAN_INNER, PLAN_ETCD_ROOT, PLAN_ETCD_USER, PLAN_TOKENS };
 
-struct plan {
+/* Its hosts run only a broker. */
+struct added_group {
+    char name[PLAN_GROUP_NAME_BYTES];
     struct host_list hosts;
+};
+
+struct plan {
+    struct host_list hosts; /* These run the first broker group, etcd, a name server and a proxy. */
+    struct added_group groups[PLAN_MAX_ADDED_GROUPS];
+    size_t group_count;
+    struct backup_settings backup;
     struct host_list founders; /* These were etcd's first members. */
     struct host_list retired;
     struct host_list source;    /* This is the host whose data is taken in, if there is one. */
@@ -35,19 +39,17 @@ struct plan {
 /* What the command line asks for. */
 struct plan_request {
     struct host_list hosts, add, replace, source, addresses, removed_addresses;
+    struct backup_request backup;
     const char *directory;
+    const char *group, *removed_group; /* Each may be NULL. */
     bool renew;
+    bool adds_group; /* `hosts` are then those of the new group. */
 };
 
-/* Returns whether the host is an IPv4 address. */
-bool host_is_address(const char *host);
-/* Appends a host. Errors: USAGE, if it is invalid or already listed. */
-err_t host_list_add(struct host_list *list, struct slice name) MUST_CHECK;
-/* Returns whether the host is listed. */
-bool host_list_has(const struct host_list *list, const char *host);
-/* Writes each host with the suffix, and the separator between them. */
-void host_list_join(const struct host_list *list, const char *suffix, char separator,
-                    struct buf *out);
+/* Returns the added group that has this host, or NULL. */
+const struct added_group *plan_find_group(const struct plan *plan, const char *host);
+/* Lists the hosts of all groups, beginning with the first group. */
+void plan_list_hosts(const struct plan *plan, struct host_list *out);
 
 /* Fills a zeroed plan for a new cluster. Errors: USAGE, IO. */
 err_t plan_create(struct plan *plan, const struct plan_request *request) MUST_CHECK;

@@ -17,6 +17,7 @@ from release import bridge_state, contents
 
 PUT_KV = 100
 PRELUDE = """set -eu
+. "$here/host.env"
 . ./host.env
 . "$here/common.sh"
 etc=$PWD/etc conf=$PWD/skylark.conf data=$PWD etcd_data=$PWD/etcd peer=mq2 set_aside=false

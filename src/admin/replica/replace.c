@@ -171,9 +171,33 @@ static void take_step(struct job *job, const struct replica_report *leader)
     }
 }
 
+/* A host tells which of several groups is meant. An id does not, because every group counts from 1.
+ */
+static bool has_old_host(const struct replacement *replacement, const struct replica_group *group)
+{
+    int64_t id;
+    for (struct slice rest = replacement->old_names, name; slice_split(&rest, ',', &name);) {
+        if (group->view && !slice_to_i64(name, &id) && find_named(group->view->status, name))
+            return true;
+    }
+    return false;
+}
+
+static void keep_groups_of_old_hosts(const struct replacement *replacement,
+                                     struct replica_survey *survey)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < survey->groups.count; i++) {
+        if (has_old_host(replacement, &survey->groups.items[i]))
+            survey->groups.items[kept++] = survey->groups.items[i];
+    }
+    if (kept) survey->groups.count = kept;
+}
+
 static void on_surveyed(struct job *job)
 {
     struct replica_survey survey = replica_survey_read(job);
+    keep_groups_of_old_hosts(job->state, &survey);
     const struct replica_group *group = NULL;
     err_t e = replica_choose_group(&survey, &group);
     if (!e && group->view->status->role != REPLICA_LEADER) {
@@ -227,7 +251,7 @@ static const struct param params[] = {
      "How long to wait for the new replicas (default: 3600)."},
     {"route-poll", NULL, PARAM_VALUE, "SECONDS",
      "How long an old leader forwards for its clients (default: 35)."},
-    PARAM_BROKER_NAME("The broker group; needed if several have failover."),
+    PARAM_BROKER_NAME("The broker group; needed if OLD does not tell."),
     {.name = NULL},
 };
 

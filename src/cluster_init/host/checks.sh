@@ -2,7 +2,7 @@
 # What `install` checks before it changes a host.
 
 check_host() {
-    for one in $hosts; do
+    for one in $all_hosts; do
         getent ahostsv4 "$one" > /dev/null || fail "The name $one has no IPv4 address on this host." \
             "Add it to DNS or /etc/hosts. If it is mistyped, run cluster init with a new --out," \
             "or, if the cluster already runs:" \
@@ -10,7 +10,7 @@ check_host() {
     done
     own=$(awk '/32 host LOCAL/ { printf "%s ", address } { address = $2 }' /proc/net/fib_trie)
     found=''
-    for one in $hosts; do
+    for one in $all_hosts; do
         for address in $(getent ahostsv4 "$one" | cut -d' ' -f1); do
             if is_among "$address" "$own" || [ "${address%%.*}" = 127 ]; then
                 found=$found${found:+ }$one
@@ -19,31 +19,34 @@ check_host() {
         done
     done
     is_among "$host" "$found" ||
-        fail "This directory is for $host, but this machine is ${found:-none of $hosts}."
+        fail "This directory is for $host, but this machine is ${found:-none of $all_hosts}."
     [ "$found" = "$host" ] || fail "These hosts are all this one machine: $found"
 }
 
 # A data disk can outlive /etc.
-is_ours() { grep -qsxF "$cluster_id $host" "$1/cluster-host"; }
+is_ours() { grep -qsxF "$cluster_id $host${added_group:+ $added_group}" "$1/cluster-host"; }
 
 mark_as_ours() {
-    echo "$cluster_id $host" > "$work/cluster-host"
+    echo "$cluster_id $host${added_group:+ $added_group}" > "$work/cluster-host"
     put "$work/cluster-host" "$1/cluster-host" 644
 }
+
+installed_value() { read_files "$etc/host.env" | sed -n "s/^$1='\(.*\)'/\1/p"; }
 
 # Sets $is_first and $is_foreign.
 check_installed_cluster() {
     is_first=true is_foreign=false
-    if ! grep -qsx "cluster_id='$cluster_id'" "$etc/host.env" || ! grep -qx "host='$host'" "$etc/host.env"; then
+    installed="$(installed_value cluster_id) $(installed_value host) $(installed_value added_group)"
+    if [ "$installed" != "$cluster_id $host $added_group" ]; then
         [ -f "$etc/host.env" ] || { [ -d "$etcd_data/member/wal" ] && ! is_ours "$etcd_data"; } || return 0
         is_foreign=true
-        $set_aside || fail "This machine belongs to another cluster, or has another name in this one." \
+        $set_aside || fail "This machine belongs to another cluster, or has another name or broker group in this one." \
             "To keep it so, run 'skylark cluster init' with --out DIRECTORY_OF_THE_FIRST_RUN." \
             "To move its data aside and start without it, run this again with --set-aside."
         return
     fi
     is_first=false
-    [ "$(sed -n "s/^revision='\(.*\)'/\1/p" "$etc/host.env")" -le "$revision" ] ||
+    [ "$(installed_value revision)" -le "$revision" ] ||
         fail "This directory is older than what is installed. Copy it from the admin's machine again."
 }
 
@@ -63,6 +66,7 @@ find_programs() {
     { [ -f "$skylark" ] && [ -x "$skylark" ]; } || fail "There is no program $skylark." \
         "Install the package, unpack the tarball into /opt/skylark, or give --skylark PROGRAM."
     [ -z "$unit_command" ] || [ "$unit_command" = "$skylark server -c $conf --data $data" ] ||
+        { [ -f "$etc/host.env" ] && [ "$unit_command" = "$skylark broker -c $conf --data $data" ]; } ||
         fail "skylark.service runs: $unit_command" \
             "Move its settings and data, so that it runs: $skylark server -c $conf --data $data"
     skylark=$(readlink -f "$skylark")
@@ -102,6 +106,7 @@ check_block() {
 # check_configuration DIRECTORY_OF_GROUP_CONF
 check_configuration() {
     cp "$here/ca.crt" "$here/host.crt" "$here/host.key" "$work"
+    for file in $backup_files; do [ ! -f "$here/$file" ] || cp "$here/$file" "$work"; done
     compose_configuration "$1" | sed "s|=$etc/|=$work/|" | properties disable 'storePath.*' > "$work/skylark.conf"
     findings=$("$skylark" config check "$work/skylark.conf" --data "$work/data" 2>&1) ||
         fail "The server would refuse $conf with the cluster's settings:" \

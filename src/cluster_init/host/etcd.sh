@@ -3,6 +3,8 @@
 
 # During a take-in, the files that all hosts need. $files_key/HOST has those that a host can read.
 files_key=/skylark-init/files
+# $installed_key/HOST names the added group for which a host is installed.
+installed_key=/skylark-init/installed
 
 # etcd_as USER:PASSWORD ARGUMENT...: asks the member on $peer, or else this host's.
 etcd_as() (
@@ -19,16 +21,42 @@ etcd_root() { etcd_as "root:$etcd_root_password" "$@"; }
 etcd_value() { etcd_root get --print-value-only "$1" 2> /dev/null; }
 etcd_has_majority() { etcd_value /skylark > /dev/null; }
 etcd_needs_login() { etcd_as '' get /skylark 2>&1 | grep -Eq 'user name is empty|permission denied'; }
-etcd_has_record() { etcd_root get --prefix /skylark/ 2> /dev/null | grep -aEq "$1"; }
+
+# list_groups PATTERN: prints CLUSTER/GROUP for each failover group whose record matches.
+list_groups() {
+    etcd_root get --prefix /skylark/ 2> /dev/null | grep -aE -B1 "$1" |
+        sed -n 's|^/skylark/\([^/]*/[^/.][^/]*\)$|\1|p'
+}
+
+# etcd_has_record PATTERN ADDED_GROUP: '' stands for the first group, which a take-in gives any name.
+etcd_has_record() {
+    for record in $(list_groups "$1"); do
+        is_among "${record#*/}" "$added_groups" || record=/
+        [ "${record#*/}" != "$2" ] || return 0
+    done
+    return 1
+}
+
 # A replica with data writes the second form into an etcd that lacks its group.
-group_exists() { etcd_has_record '"epoch"|^[{]"lost":'; }
-group_is_lost() { etcd_has_record '^[{]"lost":'; }
+any_record='"epoch"|^[{]"lost":'
+any_group_exists() { [ -n "$(list_groups "$any_record")" ]; }
+group_exists() { etcd_has_record "$any_record" "$added_group"; }
+group_is_lost() { etcd_has_record '^[{]"lost":' "$added_group"; }
 has_group_settings() { [ -n "$(etcd_value /skylark-init/settings)" ]; }
+
+# The first group comes first, because it creates the cluster's users.
+added_group_may_start() {
+    etcd_has_record "$any_record" '' || return 1
+    for one in $replicas; do
+        [ "$(etcd_value "$installed_key/$one")" = "$added_group" ] || return 1
+    done
+}
 
 # Only all hosts together found a group: an absent one may have the data of an earlier group.
 servers_may_start() {
     etcd_has_majority || return 1
     group_exists && return
+    [ -z "$added_group" ] || { added_group_may_start; return; }
     listed=$(etcd_root member list 2> /dev/null) || return 1
     for one in $hosts; do
         echo "$listed" | grep -qF "https://$one:2479" || return 1

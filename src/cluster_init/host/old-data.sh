@@ -94,8 +94,10 @@ grant_store_paths() {
 describe_group() {
     if $takes_in; then
         name=$(old_value brokerName) cluster=$(old_value brokerClusterName)
-        old_settings | properties omit "$cluster_keys|$machine_keys"
+        old_settings | properties omit "$cluster_keys|$machine_keys" | disable_old_backup
         printf 'brokerName=%s\nbrokerClusterName=%s\n' "${name:-$(uname -n)}" "${cluster:-DefaultCluster}"
+    elif [ -n "$added_group" ]; then
+        describe_added_group
     elif [ -z "$source_host" ]; then
         echo brokerName=broker-a
     fi

@@ -38,13 +38,22 @@ read_files() {
     done
 }
 
+# Prints the keys of the backup that the cluster sets, as a pattern.
+backup_keys() { grep -Eo '^(objectStore[A-Za-z]*|backupKeyFile)' "$here/skylark.conf" | paste -sd '|'; }
+
+# The cluster's backup replaces one that was set up by hand, so that a later change reaches all hosts.
+disable_old_backup() {
+    if [ -n "$(backup_keys)" ]; then properties disable "$(backup_keys)"; else cat; fi
+}
+
 # compose_configuration DIRECTORY: that directory has the group's settings, once they are known.
 compose_configuration() {
-    read_files "$conf" | sed "/^$block_start/,\$d" | properties disable "$cluster_keys"
+    read_files "$conf" | sed "/^$block_start/,\$d" | properties disable "$cluster_keys" | disable_old_backup
     echo "$block_start"
-    read_files "$1/group.conf" "$here/skylark.conf" "$etc/balancer.conf"
+    read_files "$1/group.conf" | disable_old_backup
+    read_files "$here/skylark.conf" "$etc/balancer.conf"
     echo "$block_end"
-    read_files "$conf" | sed "1,/^$block_end/d"
+    read_files "$conf" | sed "1,/^$block_end/d" | disable_old_backup
 }
 
 write_configuration() {
