@@ -48,6 +48,18 @@ static void report_excluded(struct diagnosis *diagnosis, const struct absentees 
     findings_blame(diagnosis, excluded->first);
 }
 
+/* A consumer that has left a dead proxy keeps its old connection here for a while. */
+static bool answers_elsewhere(const struct member *silent)
+{
+    MEMBERS_EACH(silent->group, node)
+    {
+        const struct client *other = MEMBER_OF(node)->client;
+        if (other->silence.state == CLIENT_ANSWERS && !strcmp(other->id, silent->client->id))
+            return true;
+    }
+    return false;
+}
+
 void membership_check_group(struct diagnosis *diagnosis)
 {
     struct absentees silent = {0}, excluded = {0};
@@ -73,7 +85,7 @@ void membership_check_group(struct diagnosis *diagnosis)
             others += !member->is_excluded;
             if (member->is_excluded) {
                 add_absentee(diagnosis, &excluded, slice_text(client->id));
-            } else if (client->silence.state == CLIENT_SILENT) {
+            } else if (client->silence.state == CLIENT_SILENT && !answers_elsewhere(member)) {
                 add_absentee(diagnosis, &silent, slice_text(client->id));
                 int64_t ms = tasks_mono_ms(diagnosis->broker->tasks) - client->silence.asked_ms;
                 if (ms < silent_ms) silent_ms = ms;

@@ -36,6 +36,7 @@ struct question_queue {
     uint64_t conn_id;
     struct list waiting;             /* struct surveyed_consumer */
     struct surveyed_consumer *asked; /* NULL between two questions */
+    int64_t asked_ms;                /* monotonic */
     bool is_asking;                  /* ask_next() is running */
 };
 
@@ -161,6 +162,7 @@ static void send_question(struct question_queue *queue, struct surveyed_consumer
         .ctx = queue,
     };
     queue->asked = consumer;
+    queue->asked_ms = tasks_mono_ms(consumer->survey->broker->tasks);
     rpc_conn_request(queue->conn, &request);
 }
 
@@ -217,6 +219,8 @@ static void ask_consumer(struct survey *survey, const struct member *member, boo
         return;
     }
     struct question_queue *queue = queue_of(feature_surveys(survey->broker), member->client->conn);
+    /* A client that has let a whole survey pass would only hold up this one too. */
+    if (queue->asked && survey->started_ms - queue->asked_ms >= SURVEY_DEADLINE_MS) return;
     survey->pending++;
     list_add(&queue->waiting, &consumer->in_queue);
     ask_next(queue);

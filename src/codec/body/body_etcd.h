@@ -7,8 +7,8 @@
 
 #include "codec/body/bean.h"
 
-/* A replica waits this long for etcd's endpoints. */
-enum { ETCD_REPORT_WAIT_MS = 1200 };
+/* A replica waits this long for etcd's endpoints, as it does by default for its own requests. */
+enum { ETCD_REPORT_WAIT_MS = 1000 };
 
 /* A member, an entry of etcdEndpoints, or both. */
 struct etcd_report_row {

@@ -583,6 +583,20 @@ TEST(diagnosis, a_consumer_that_has_moved_to_another_proxy_is_no_duplicate)
     }
 }
 
+TEST(diagnosis, its_old_connection_does_not_make_a_consumer_silent)
+{
+    for (int has_moved = 0; has_moved < 2; has_moved++) {
+        struct scene scene;
+        begin(&scene, 1, 0);
+        caller_pause(join(&scene, "a")->caller, true);
+        sim_run_for(scene.flow->sim, 45000);
+        take_queue(&scene, join(&scene, has_moved ? "a" : "b"), 0);
+        expect_group(&scene, "");
+        expect_causes(&scene, has_moved ? "" : "consumer_silent");
+        end(&scene);
+    }
+}
+
 static void update_topic(struct scene *scene, int32_t read_queues, int32_t write_queues,
                          int32_t perm)
 {
