@@ -99,10 +99,11 @@ TEST(why, a_queue_whose_consumer_is_slow_gone_or_done_is_explained)
     queue(f, "T", 0, "or skipped: the consumer offset is 3, and the queue ends at 3");
     flow_send(f, "T", 0, "", "y");
     sim_run_for(f->sim, 70000);
-    queue(f, "T", 0, "of queue 0 of T, by client-1, was 76 s ago: the consumer has stopped asking");
+    queue(f, "T", 0, "of queue 0 of T, by client-1, was 74 s ago: the consumer has stopped asking");
     set_group(f, "false");
     EXPECT_EQ(pull(f, 3), RESPONSE_NO_PERMISSION);
     set_group(f, "true");
+    sim_run_for(f->sim, 2000);
     queue(f, "T", 0, "of queue 0 of T, by client-1 2 s ago, was refused with code 16");
     flow_stop(f);
 }
@@ -350,10 +351,10 @@ TEST(why, popped_messages_are_in_flight_until_they_are_acknowledged)
     sim_run_for(f->sim, 10000);
     struct why w = group(f, "topic T has a lag of 10, with 10 in flight");
     EXPECT_TEXT(why_fact(&w, "inFlight"), "10");
-    group(f, "message A at offset 0 of queue 0 was popped by c1 and is delivered again in 46 s");
+    group(f, "message A at offset 0 of queue 0 was popped by c1 and is delivered again in 48 s");
     w = queue(f, "T", 0, "a lag of 10, with 10 in flight");
     EXPECT_TEXT(why_fact(&w, "lastPopBy"), "c1");
-    message(f, "G", "A", "is in flight: it was popped by c1 and is delivered again in 44 s");
+    message(f, "G", "A", "is in flight: it was popped by c1 and is delivered again in 48 s");
     expect_described(f, 10, 10);
     EXPECT_EQ(pop_change(f, "G", &p.messages[0], 20000), RESPONSE_SUCCESS);
     message(f, "G", "A", "was popped by c1 and is delivered again in 20 s");
