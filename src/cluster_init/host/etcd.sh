@@ -190,7 +190,9 @@ check_etcd_version() {
 
 # Prints the last line in which etcd has given up since $etcd_started, or else has refused a peer.
 etcd_complaint() {
-    journalctl --no-pager -o cat -u skylark-etcd --since "$etcd_started" > "$work/etcd.log" 2>&1
+    # A peer that restarts ends its connections in these ways.
+    journalctl --no-pager -o cat -u skylark-etcd --since "$etcd_started" 2>&1 |
+        sed '/"rejected connection.*\(reset by peer\|EOF\)"/d' > "$work/etcd.log"
     for pattern in '"level":"(fatal|panic)"|^panic: |^flag provided' '"rejected connection' '"error":'; do
         grep -E "$pattern" "$work/etcd.log" | tail -n 1 | sed 's/,"stacktrace":.*/}/' | grep . && return
     done
