@@ -91,6 +91,9 @@ static void print_installs(const struct plan *plan, const struct plan_request *r
                 printf("    sudo sh %s/install\n", hosts.names[i]);
         }
     }
+    /* keepalived on an added host hears the others only after their install. */
+    if (plan->addresses.count && host_list_has(&plan->hosts, request->add.names[0]))
+        printf("    sudo sh %s/install\n", request->add.names[0]);
     if (request->add.count)
         puts("\nKeep this order, and let each command finish: the servers restart.");
     if (plan->addresses.count) print_balancers(plan);

@@ -134,6 +134,13 @@ has_floating_address() { ip -4 address | grep -qF " $floating/"; }
 
 # Hosts that do not hear each other would all take the address, and keep ending its connections.
 start_keepalived() {
+    # The others send VRRP to an added host only after their own install.
+    name_servers=''
+    ! $is_first || [ -z "$peer" ] || ! any_group_exists || name_servers=$(list_broker_values namesrvAddr)
+    if [ -n "$name_servers" ] && ! is_name_server "$host"; then
+        echo "To start keepalived here, run this again after the other hosts."
+        return
+    fi
     is_taken=false
     has_floating_address || ! probe_port "$floating" 8081 > /dev/null || is_taken=true
     start_with keepalived.conf skylark-keepalived.service
