@@ -80,11 +80,11 @@ static err_t provide_pair(struct cluster_directory *d, const char *owner, bool r
 static err_t generate_backup_key(struct buf *out)
 {
     uint8_t bytes[SEAL_KEY_BYTES];
-    char text[2 * SEAL_KEY_BYTES + 1];
+    char text[2 * SEAL_KEY_BYTES];
     if (!random_secret(bytes, sizeof bytes))
         return err_new(ERR_IO, "the kernel gives no random bytes");
-    hex_encode(slice_of(bytes, sizeof bytes), HEX_LOWER, text);
-    buf_printf(out, "%s\n", text);
+    buf_put_slice(out, hex_encode(slice_of(bytes, sizeof bytes), HEX_LOWER, text));
+    buf_put_u8(out, '\n');
     return NULL;
 }
 
