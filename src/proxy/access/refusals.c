@@ -41,6 +41,14 @@ static enum refusal_alarm choose_alarm(const struct refusal *refusal)
     }
 }
 
+/* After a move to this proxy, some SDKs send their settings again only every five minutes. */
+static bool is_served_anyway(const struct request *r, int32_t code)
+{
+    if (code != V2_CODE_UNRECOGNIZED_CLIENT_TYPE || !r->client_id.n) return false;
+    const struct client *client = clients_find(&r->proxy->clients, r->client_id);
+    return client && client->untold;
+}
+
 static void record_call(const struct request *r, const struct grpc_call *call, int32_t code,
                         struct slice reason)
 {
@@ -56,7 +64,7 @@ static void record_call(const struct request *r, const struct grpc_call *call, i
         refusal->action = REFUSED_LOOKUP;
     refused.request.client = NULL; /* It may have gone while the request waited. */
     if (r->in) err_drop(r->rpc->rule(&refused.request, add_need), "the names are optional");
-    refusal->alarm = choose_alarm(refusal);
+    refusal->alarm = is_served_anyway(r, code) ? ALARM_NEVER : choose_alarm(refusal);
     struct grpc_credentials credentials = {.authorization = grpc_call_header(call, "authorization"),
                                            .date_time = grpc_call_header(call, "x-mq-date-time")};
     refusal_set_user(refusal, r->proxy->access.guard, &r->principal,

@@ -1,5 +1,6 @@
 #include "proxy/routing/client_routes.h"
 
+#include "base/log.h"
 #include "codec/remoting/requests.h"
 #include "proxy/routing/zone.h"
 #include "refusals/refusals.h"
@@ -41,6 +42,7 @@ static void send_failure(const struct route_lookup *lookup, err_t e)
 {
     const struct client_routes *routes = lookup->routes;
     bool is_unknown = err_code(e) == ERR_TOPIC_NOT_FOUND;
+    if (err_code(e) == ERR_BODY) log_warn("proxy.route_unread why=\"%s\"", err_text(e));
     struct call_refusal refusal = {
         .tasks = rpc_tasks(routes->name_servers->connector.loop),
         .request_code = lookup->request->code,
