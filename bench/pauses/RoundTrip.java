@@ -24,15 +24,14 @@ public final class RoundTrip {
         }
     }
 
-    public static void main(String[] args) throws Exception {
-        String topic = args[1];
-        var hook = USER == null
-            ? null
-            : new AclClientRPCHook(new SessionCredentials(USER, System.getenv("SECRET_KEY")));
+    /** Java 5 fails to start if the name server that it draws is down. */
+    private static boolean startConsumer(String address, String topic, AclClientRPCHook hook)
+        throws Exception {
         var consumer = new DefaultMQPushConsumer(topic, hook, new AllocateMessageQueueAveragely());
-        configure(consumer, args[0]);
+        configure(consumer, address);
         if (System.getenv("TUNED") != null) {
             consumer.setPullTimeDelayMillsWhenException(1000);
+            consumer.setPersistConsumerOffsetInterval(1000);
         }
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
@@ -41,7 +40,24 @@ public final class RoundTrip {
             }
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         });
-        consumer.start();
+        try {
+            consumer.start();
+            return true;
+        } catch (IllegalStateException e) {
+            System.out.println("not started: " + e);
+            consumer.shutdown();
+            return false;
+        }
+    }
+
+    public static void main(String[] args) throws Exception {
+        String topic = args[1];
+        var hook = USER == null
+            ? null
+            : new AclClientRPCHook(new SessionCredentials(USER, System.getenv("SECRET_KEY")));
+        while (!startConsumer(args[0], topic, hook)) {
+            Thread.sleep(100);
+        }
         var producer = new DefaultMQProducer(topic, hook);
         configure(producer, args[0]);
         producer.start();

@@ -215,7 +215,8 @@ void handle_consumer_list(struct broker *b, struct call *call)
     struct consumer_list_header h;
     err_t e = header_decode(&consumer_list_kind, call->frame, &h);
     if (!e && lost_pulls_hides_members(b, call->conn)) {
-        reply_bean(call, NULL, NULL, &consumer_list_bean, &(struct consumer_list){.client_ids = {NULL, 0}});
+        struct slice other = SLICE("(reconnecting)"); /* Java keeps its queues if the list is empty. */
+        reply_bean(call, NULL, NULL, &consumer_list_bean, &(struct consumer_list){.client_ids = {&other, 1}});
         return;
     }
     struct member_group *g = e ? NULL : members_consumers(&b->members, h.consumer_group);

@@ -2,6 +2,7 @@
 
 #include "broker/feature.h"
 #include "codec/remoting/requests.h"
+#include "rpc/conn_facts.h"
 
 #include <stdlib.h>
 
@@ -36,11 +37,20 @@ static void ask_to_rebalance(void *ctx)
     rpc_conn_request(r->conn, &notice);
 }
 
+/* On the VIP channel, Java commits without ever pulling there. A proxy has no such port. */
+static bool waits_for_lost_pulls(const struct call *call)
+{
+    if (call->language == LANGUAGE_GO) return true;
+    bool is_java_4 = call->language == LANGUAGE_JAVA && call->version < VERSION_5_0_0;
+    bool is_from_follower = call->frame->flag & FRAME_FLAG_FORWARDED;
+    return is_java_4 && rpc_conn_facts(call->conn).is_relayed && !is_from_follower;
+}
+
 void lost_pulls_note_commit(struct broker *b, const struct call *call,
                             const struct group_queue *queue)
 {
     uint64_t id = rpc_conn_id(call->conn);
-    if (call->frame->language != LANGUAGE_GO || b->stopping || !rpc_conn_open(call->conn)) return;
+    if (!waits_for_lost_pulls(call) || b->stopping || !rpc_conn_open(call->conn)) return;
     if (members_client_of(&b->members, id) || find(b, call->conn)) return;
     const struct queue_offsets *offsets =
         offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
