@@ -84,7 +84,9 @@ class Site:
         [replica] = (r for r in replicas if r["brokerAddr"].startswith(f"{machine.name}:"))
         if replica["role"] != "leader":
             self.admin("replica", "transfer", str(replica["id"]))
-        members = machine.run(f"{ETCDCTL} member list").splitlines()
+        listing = f"{ETCDCTL} member list"  # After a cut, a member needs a moment.
+        skylark.wait_for("etcd", lambda: machine.attempt(listing).stdout, 60, 0.5)
+        members = machine.run(listing).splitlines()
         [member] = (line.split(",")[0] for line in members if f" {machine.name}," in line)
         for asked in self.machines:  # Only the leader accepts this.
             asked.attempt(f"{ETCDCTL} move-leader {member}")

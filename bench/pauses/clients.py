@@ -126,6 +126,9 @@ class Client:
         seconds, number = max((times.get(n, now) - self.tried[n], n) for n in numbers)
         return f"{seconds:.1f}" if number in times else f"over {int(seconds)}"
 
+    def has_resumed(self) -> bool:
+        return self.has_got(self.end - QUEUES, self.end)
+
     def longest_pause(self) -> str:
         """Returns the longest time without a delivery, and the longest wait if that is longer."""
         start = self.tried[self.first]
