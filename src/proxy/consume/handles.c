@@ -143,6 +143,7 @@ void handles_note_receive(struct client *c, struct receive_key receive)
         struct held *h = LIST_OWNER(node, struct held, unconfirmed);
         if (h->receive.queue != receive.queue) continue;
         h->may_be_lost |= receive.attempt && receive.attempt == h->receive.attempt;
+        h->may_be_lost |= receive.conn != h->receive.conn;
         end_unconfirmed(h);
     }
 }

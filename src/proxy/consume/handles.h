@@ -27,6 +27,7 @@ struct handles {
 struct receive_key {
     uint64_t queue;                  /* a hash of the queue that the request names */
     uint64_t attempt;                /* a hash of its attempt_id; 0: it has none */
+    uint64_t conn;
 };
 
 void handles_init(struct handles *h, struct proxy *p);
@@ -41,7 +42,8 @@ bool handles_are_spread(const struct proxy *p, const struct client *c);
 /* From now on the message is renewed for the client. */
 void handles_add(struct handles *h, struct client *c, const struct held_message *m, int32_t reconsume_times, struct receive_key receive);
 /* A reply can be lost on its way. Its messages are then not renewed, so they return when their invisible time ends.
- * The client's next receive for that queue confirms the reply, unless it repeats the attempt_id, as the SDKs do after a timeout. */
+ * The client's next receive for that queue confirms the reply, unless it repeats the attempt_id, as the SDKs do after a timeout,
+ * or comes over another connection: the former one can look open for long if a balancer has failed. */
 void handles_note_receive(struct client *c, struct receive_key receive);
 /* A call of the client was cut off. The unconfirmed replies since shortly before its last call may be lost. */
 void handles_note_cut(struct client *c);

@@ -125,6 +125,7 @@ static void with_client(struct request *r, int64_t waited_ms)
     v->question.broker = queue->broker ? queue->broker->name : (struct slice){NULL, 0};
     if (v->question.auto_renew) {
         v->question.key = receive_key_of(&v->question, queue->id);
+        v->question.key.conn = grpc_call_conn_id(r->call);
         handles_note_receive(r->client, v->question.key);
     }
     v->question.batch = q->batch_size;

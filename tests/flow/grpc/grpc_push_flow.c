@@ -347,6 +347,26 @@ TEST(grpc_push, a_message_is_not_renewed_if_its_reply_may_be_lost)
     }
 }
 
+/* The host of its balancer has lost power, so the proxy hears nothing of the former connection. */
+TEST(grpc_push, a_message_is_not_renewed_if_the_next_receive_has_another_connection)
+{
+    struct grpc_world *w = start(false);
+    tell_settings(w, "c");
+    send(w, 1);
+    EXPECT_EQ(receive_attempt(w, 0, "first"), 1);
+    struct grpc_client *former = world_abandon_connection(w);
+    EXPECT_EQ(receive_attempt(w, 0, "second"), 0);
+    tell_settings(w, "other");
+    size_t repeats = 0;
+    for (int round = 0; round < 4 && !repeats; round++) {
+        beat(w, "c");
+        repeats += receive(w, "other").count;
+    }
+    EXPECT_EQ(repeats, 1);
+    grpc_client_close(former);
+    grpc_world_stop(w);
+}
+
 /* A load balancer ends an idle stream, while a consumer with a full cache makes no receive. */
 TEST(grpc_push, a_cut_long_after_a_reply_repeats_nothing)
 {

@@ -180,6 +180,13 @@ void world_reconnect(struct grpc_world *w)
     w->client = grpc_client_open(w->sim, w->client_loop, proxy_ip, WORLD_GRPC_PORT, NULL);
 }
 
+struct grpc_client *world_abandon_connection(struct grpc_world *w)
+{
+    struct grpc_client *former = w->client;
+    w->client = grpc_client_open(w->sim, w->client_loop, proxy_ip, WORLD_GRPC_PORT, NULL);
+    return former;
+}
+
 static void stop_broker(void *ctx)
 {
     struct world_broker *b = ctx;

@@ -79,6 +79,8 @@ struct caller *world_connect(struct grpc_world *w, int broker);
 
 /* Gives the gRPC clients a new connection, after the test has cut the old one. */
 void world_reconnect(struct grpc_world *w);
+/* The same, but the former connection stays open. The caller closes it. */
+struct grpc_client *world_abandon_connection(struct grpc_world *w);
 
 /* On every broker, and the name server knows. attributes: "+message.type=FIFO", or "" */
 void world_topic(struct grpc_world *w, const char *topic, int32_t queues, const char *attributes);
