@@ -77,6 +77,7 @@ static void read_message(struct cursor *c, struct order_queue *q)
     read.visible_ms = cursor_i64(c);
     read.count = (int32_t)cursor_u32(c);
     read.acked = cursor_u8(c);
+    c->failed |= read.offset < 0;
     if (c->failed) return;
     struct order_message *m = order_find_message(q, read.offset);
     *(m ? m : order_add_message(q, read.offset)) = read;

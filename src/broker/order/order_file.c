@@ -214,6 +214,7 @@ static void take_whole(struct order_queue *q, const struct read_queue *r)
     for (size_t i = 0; i < count(&r->offsets) && i < 64; i++) {
         int64_t offset = number(&r->offsets, i), end_ms;
         if (i && __builtin_add_overflow(offset, number(&r->offsets, 0), &offset)) return;
+        if (offset < 0) return;
         if (__builtin_add_overflow(r->pop_ms, r->invisible_ms, &end_ms)) return;
         struct order_message *m = order_add_message(q, offset);
         m->pop_ms = r->pop_ms;
@@ -228,6 +229,7 @@ static void take_groups(struct order_queue *q, const struct read_queue *r)
     q->by_groups = true;
     q->base = number(&r->groups, 0);
     for (size_t i = 1; i + GROUP_NUMBERS <= count(&r->groups); i += GROUP_NUMBERS) {
+        if (number(&r->groups, i) < 0) continue;
         struct order_message *m = order_add_message(q, number(&r->groups, i));
         m->from = number(&r->groups, i + 1);
         m->group = (uint64_t)number(&r->groups, i + 2);
