@@ -273,6 +273,8 @@ def proxy_pop(client, group="G", tag="a", introduces=True):
     """The fields of a pop that a proxy sends for a gRPC consumer."""
     text = f"1:T3:TAG{len(tag)}:{tag}"
     own = {
+        "expType": "TAG",
+        "exp": tag,
         "skylarkClientId": client,
         "skylarkSubscriptionId": hashlib.md5(text.encode()).hexdigest()[:16],
     }
@@ -309,6 +311,7 @@ def compared_subscribers(site):
     """One of 1,024 differs. Its place in the broker's table is random, so several groups try."""
     for group in names(8):
         introduce(site, names(1023), group)
-        assert site.ask(POP, proxy_pop(f"odd-{group}", group, "b")).code == POLLING_TIMEOUT
+        reply = site.ask(POP, proxy_pop(f"odd-{group}", group, "b"))
+        assert reply.code == POLLING_TIMEOUT, reply
         introduce(site, ["new"], group)
         servers.wait_for_output(site.process, f'other_client="odd-{group}"')

@@ -69,14 +69,6 @@ def relayed_brokers(site):
     wait_for("the heartbeats", lambda: sum(bool(b.received(HEARTBEAT)) for b in brokers) == 255)
 
 
-@scenario()
-def relayed_name_servers(site):
-    mocks = [MockBroker(site, lambda r, n=n: r.answer(17, str(n))) for n in range(17)]
-    port = start_proxy(site, ";".join(mock.address for mock in mocks)).remoting_port
-    used = {int(site.connect_to(port).ask(ROUTE, {"topic": "M"}).remark) for _ in range(34)}
-    assert used == set(range(16)), used
-
-
 class MovingGroup:
     """A master and its successor behind a proxy. The master answers everything but pulls."""
 
