@@ -253,7 +253,8 @@ const struct preset damage_preset = {
     .name = "damage",
     .workloads = "cluster,producers,consumers,tier,damage",
     .faults = "crash-host,part-replicas,cut-connections",
-    .operations = "outrun-consumers,lose-objects,rotate-key,hide-tier-object,lose-in-drain",
+    .operations = "outrun-consumers,lose-objects,rotate-key,hide-tier-object,lose-in-drain,"
+                  "spoil-replica",
     .is_closed = true,
     .covering_seeds = 100,
     .quick_seeds = 4,

@@ -96,6 +96,8 @@ void model_use(struct model *m, const char *feature, struct send *s)
 
 bool model_wants_send(struct model *m)
 {
+    enum { LAST_SENDS = 500 }; /* Each producer must still show at the end that it can send. */
+    if (m->history.count >= SENDS_MAX - LAST_SENDS) return false;
     return m->is_sending && !model_draw(m, sim_now_ms(m->sim) < m->busy_until_ms ? 3 : 20);
 }
 
