@@ -505,7 +505,7 @@ static struct slice rewrite(struct rpc_relay *r, const struct frame *f, int32_t 
     return buf_slice(&r->changed);
 }
 
-/* The same request, to be answered by nobody. */
+/* The same request, without a reply. */
 static struct slice as_oneway(struct rpc_relay *r, const struct frame *f, struct slice body) { return rewrite(r, f, FRAME_FLAG_ONEWAY, body); }
 
 /* So that a server which is away does not answer for those that are there. */

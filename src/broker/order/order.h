@@ -118,7 +118,7 @@ int64_t order_unlocked(struct order *o, int64_t now_ms, void (*each)(void *ctx, 
 
 /* By message groups: whether a message of that group may be handed out now, and what it is if it was handed out before. */
 bool order_is_done(const struct order_queue *q, int64_t offset);
-/* Whether an earlier pop's filter has passed over the message, and handed out a later one of its group. */
+/* Whether an earlier pop's filter has skipped the message, and delivered a later one of its group. */
 bool order_has_passed(const struct order_queue *q, int64_t offset, uint64_t group);
 /* After a change of the filter, the offset can wait for a message that no pop takes any more: an entry before `first_wanted`, or
  * with `has_passed` one that order_has_passed(). Returns the first offset that is wanted or in flight then, and else -1. */

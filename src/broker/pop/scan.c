@@ -427,7 +427,7 @@ struct group_scan {
     struct buf skipped;              /* uint64_t: groups that have to wait for one of theirs */
     int64_t from;                    /* behind the last message that matched */
     int64_t first_wanted;            /* no unacknowledged message before it matches */
-    bool has_passed;                 /* it has met a message that an earlier filter passed over */
+    bool has_passed;                 /* it has met a message that an earlier filter skipped */
 };
 
 static bool is_skipped(const struct group_scan *s, uint64_t group)
