@@ -30,11 +30,17 @@ def ip(words: str) -> None:
     output_of("ip", *words.split())
 
 
-def enter_network() -> None:
-    """Moves this process, which must have one thread, into a new network with a delaying device."""
-    output_of("make", "-s", "-C", BENCH, "delay_packets")
+def enter_private_network() -> None:
+    """Moves this process, which must have one thread, into a new network."""
     if ctypes.CDLL(None, use_errno=True).unshare(isolation.CLONE_NEWNET):
         raise OSError(ctypes.get_errno(), "only root may create a network namespace")
+    isolation.add_interfaces()
+
+
+def enter_network() -> None:
+    """Enters a private network that has a delaying device."""
+    output_of("make", "-s", "-C", BENCH, "delay_packets")
+    enter_private_network()
     command = [str(BENCH / "delay_packets"), DEVICE, str(ROUND_TRIP_MS * 1000 // 2)]
     # It stands for the network, which does not wait for the servers' cores.
     delayer = subprocess.Popen(command, stdout=subprocess.PIPE, preexec_fn=lambda: os.nice(-20))
@@ -42,7 +48,6 @@ def enter_network() -> None:
         raise RuntimeError("the packets cannot be delayed")
     for name in "route_localnet", "accept_local":
         pathlib.Path(f"/proc/sys/net/ipv4/conf/{DEVICE}/{name}").write_text("1")
-    isolation.add_interfaces()
     ip(f"link set {DEVICE} up mtu 65000 txqueuelen 10000")
     ip(f"route add {skylark.HOST} dev {DEVICE} src {skylark.HOST} table {TABLE}")
     ip("rule add priority 2 lookup local")

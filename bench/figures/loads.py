@@ -6,11 +6,12 @@ import statistics
 import time
 from collections.abc import Callable, Sequence
 
-from bench.figures import brokers, tables, warmup
+from bench.figures import brokers, disk, tables, warmup
 from bench.figures.brokers import JAVA, SKYLARK, Server
 from bench.figures.run import Run, output_of
 
 PER_CPU = "msgs_per_cpu_s"
+LATENCY_ENDS = {"ack": "until the send returns", "e2e": "until delivery"}
 
 Sample = dict[str, float]  # One round's figures, which include PER_CPU.
 Load = Callable[[Server], Sample]
@@ -88,23 +89,37 @@ class Comparison(dict[str, list[Sample]]):
         return [self.median(SKYLARK), self.median(JAVA), self.ratio()]
 
 
-def alternate(run: Run, servers: Sequence[Server], load: Load) -> Comparison:
-    """The servers take turns, because a machine's speed drifts."""
+def alternate(
+    run: Run, servers: Sequence[Server], load: Load, *, for_latency: bool = False
+) -> Comparison:
+    """The servers take turns, because a machine's speed drifts.
+
+    With `for_latency`, the disk settles before each round.
+    """
     comparison = Comparison({server.name: [] for server in servers})
     for _ in range(run.rounds):
         for server in servers:
-            os.sync()
+            if for_latency:
+                disk.settle(run)
+            else:
+                os.sync()
             comparison[server.name].append(load(server))
             server.wait_until_idle()
     return comparison
 
 
 def compare(
-    run: Run, label: str, servers: Sequence[Server], load: Load, limit_s: float = warmup.LIMIT_S
+    run: Run,
+    label: str,
+    servers: Sequence[Server],
+    load: Load,
+    limit_s: float = warmup.LIMIT_S,
+    *,
+    for_latency: bool = False,
 ) -> Comparison:
     """Warms each server on the load, and measures them in turn."""
     print(f"# {label}", flush=True)
     for server in servers:
         warm(run, label, server, load, limit_s)
         server.wait_until_idle()
-    return alternate(run, servers, load)
+    return alternate(run, servers, load, for_latency=for_latency)

@@ -1,18 +1,20 @@
 """Writes the saved results into the performance page and the README."""
 
-import hashlib
+import collections
 import os
 import pathlib
 import re
 import shutil
 import subprocess
 
-from bench.figures import section
+from bench.figures import headline, section
 from bench.figures.run import ROOT
 
 PAGE, README = ROOT / "docs/reference/performance.md", ROOT / "README.md"
 BEGIN, END = "<!-- bench/all writes from here -->", "<!-- to here -->"
 FULL = "full"
+USUAL_RUN = "Unless a section says otherwise, `bench/all` measured it "
+OTHER_RUN = "This section is from another run, "
 
 
 def describe_machine() -> str:
@@ -34,7 +36,7 @@ def describe_commit() -> str:
 
 
 def describe_build(binary: str) -> str:
-    cache = pathlib.Path(binary).parents[2] / "CMakeCache.txt"
+    cache = pathlib.Path(binary).parent.parent.parent / "CMakeCache.txt"
     settings = cache.read_text() if cache.exists() else ""
     if "SKYLARK_LTO:BOOL=ON" not in settings:
         return "a build without link-time optimization"
@@ -45,7 +47,6 @@ def describe_build(binary: str) -> str:
 def describe_origin(binary: str, is_full: bool) -> dict[str, str]:
     return {
         "commit": describe_commit(),
-        "program": hashlib.sha256(pathlib.Path(binary).read_bytes()).hexdigest(),
         "build": describe_build(binary),
         "machine": describe_machine(),
         "form": FULL if is_full else "reduced",
@@ -56,22 +57,28 @@ def where(result: section.Result) -> str:
     return "with {build} at commit {commit}, on {machine}".format(**result.origin)
 
 
-def render(results: list[section.Result]) -> str:
-    """A section says so if it has failed, or has another program or machine than the first."""
-    first = results[0]
-    blocks = [f"Unless a section says otherwise, `bench/all` measured it {where(first)}."]
-    for result in results:
-        blocks += [f"## {result.title}", *result.blocks]
-        if any(result.origin[key] != first.origin[key] for key in ("program", "machine")):
-            blocks.append(f"This section is from another run, {where(result)}.")
-        if not result.is_complete:
-            blocks.append("This section's benchmark failed, so figures are missing.")
+def parse(page: str) -> dict[str, section.Text]:
+    """Returns the sections that render() wrote, by their titles."""
+    figures = page.partition(BEGIN)[2].partition(END)[0]
+    lead, *parts = figures.split("\n## ")
+    usual = lead.strip().removeprefix(USUAL_RUN)
+    texts = {}
+    for part in parts:
+        title, _, rest = part.partition("\n")
+        body, _, own = rest.partition(OTHER_RUN)
+        texts[title] = section.Text(body.strip(), (own.strip() or usual).removesuffix("."))
+    return texts
+
+
+def render(texts: dict[str, section.Text]) -> str:
+    """A section names its run, unless that is the run of most sections."""
+    usual = collections.Counter(text.where for text in texts.values()).most_common(1)[0][0]
+    blocks = [f"{USUAL_RUN}{usual}."]
+    for title, text in texts.items():
+        blocks += [f"## {title}", text.body]
+        if text.where != usual:
+            blocks.append(f"{OTHER_RUN}{text.where}.")
     return "\n\n".join(blocks)
-
-
-def render_headline(results: list[section.Result]) -> str:
-    machine = f"The machine has {results[0].origin['machine']}."
-    return "\n\n".join([*(result.headline for result in results if result.headline), machine])
 
 
 def replace_figures(path: pathlib.Path, figures: str, begin: str = BEGIN) -> None:
@@ -83,14 +90,23 @@ def replace_figures(path: pathlib.Path, figures: str, begin: str = BEGIN) -> Non
 
 
 def write(out: pathlib.Path) -> str:
-    """Changes the documentation only if each section has run in full. Returns what it did."""
-    saved = {name: result for name in section.names() if (result := section.load(out, name))}
-    lacking = [n for n in section.names() if n not in saved or saved[n].origin.get("form") != FULL]
-    if lacking:
-        return f"The documentation is unchanged: {out} has no full run of {' '.join(lacking)}."
-    replace_figures(PAGE, render([*saved.values()]))
-    replace_figures(README, render_headline([*saved.values()]))
-    for name in saved:
+    """Replaces the sections that have a complete, full run in `out`. Returns what it did."""
+    saved = {
+        name: result
+        for name in section.names()
+        if (result := section.load(out, name))
+        and result.is_complete
+        and result.origin["form"] == FULL
+    }
+    if not saved:
+        return f"The documentation is unchanged: {out} has no complete, full run of a section."
+    texts = parse(PAGE.read_text())
+    for name, result in saved.items():
+        texts[result.title] = section.Text("\n\n".join(result.blocks), where(result))
         if (plot := out / f"{name}.svg").exists():
             shutil.copy(plot, PAGE.parent)
-    return f"Wrote {PAGE} and {README}."
+    titles = map(section.title_of, section.names())
+    texts = {title: texts[title] for title in titles if title in texts} | texts
+    replace_figures(PAGE, render(texts))
+    replace_figures(README, headline.render(texts))
+    return f"Wrote {' '.join(saved)} to {PAGE} and {README}."

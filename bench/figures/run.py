@@ -22,8 +22,10 @@ class Run:
     out: pathlib.Path  # For files to keep. NAME.svg of section NAME is copied beside the page.
     is_tiny: bool = False  # Only checks that the section works.
     has_java: bool = True  # Whether to measure servers that need a JVM.
+    other_binary: str | None = None  # Another build, for sections that can compare with one.
     notes: list[str] = dataclasses.field(default_factory=list)  # They follow the section's text.
-    headline: str = ""  # For the README.
+    aside: str = ""  # It is printed after the section, and does not reach the page.
+    settled_bytes: int = 0  # What the disk had written when it last settled.
 
     def size(self, full: T, tiny: T) -> T:
         return tiny if self.is_tiny else full

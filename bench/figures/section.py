@@ -22,9 +22,9 @@ from bench.figures.run import BENCH, Run
 from kit import skylark, unit_sandbox  # type: ignore[import-not-found]
 
 # The order of the run and of the page. Sections that are not listed follow.
-ORDER = """everyday async_flush message_types production cloud security loop_delay peers queues grpc
-    replication object_storage name_server definitions mqtt client_library features
-    quotas""".split()
+ORDER = """recommended everyday async_flush openmessaging message_types production cloud backlog
+    security loop_delay peers queues grpc replication object_storage name_server definitions mqtt
+    client_library features quotas""".split()
 TIMEOUT_S = 900
 SECCOMP_RET_ERRNO = 0x50000
 # The calls for memory and I/O that a container's default filter refuses.
@@ -34,12 +34,24 @@ REFUSED_CALLS = """move_pages migrate_pages mbind get_mempolicy set_mempolicy
 
 @dataclasses.dataclass
 class Result:
-    origin: dict[str, str]  # The commit, program, machine and form of the run.
+    origin: dict[str, str]  # The commit, build, machine and form of the run.
     title: str = ""
     blocks: list[str] = dataclasses.field(default_factory=list)
-    headline: str = ""
+    aside: str = ""
     seconds: float = 0
     is_complete: bool = False
+
+
+@dataclasses.dataclass
+class Text:
+    """A section as the page has it, without its title."""
+
+    body: str
+    where: str  # The build, commit and machine, as words that follow "measured".
+
+
+def title_of(name: str) -> str:
+    return str(importlib.import_module(f"bench.figures.sections.{name}").TITLE)
 
 
 def names() -> list[str]:
@@ -94,7 +106,7 @@ def measure_in_child(name: str, run: Run, result: Result) -> None:
         raise
     finally:
         result.blocks += [" ".join(run.notes)] if run.notes else []
-        result.headline, result.seconds = run.headline, time.monotonic() - start
+        result.aside, result.seconds = run.aside, time.monotonic() - start
         save(run.out, name, result)
         skylark.end_all()
 

@@ -22,14 +22,28 @@ def create_topics(server: Server, ca: pathlib.Path | None = None) -> None:
     loads.mqload(server, "topics", topic=TOPIC, topics=TOPICS, queues=QUEUES, **access)
 
 
+def check_refusals(
+    address: str,
+    ca: pathlib.Path | None,
+    topic: str,
+    *others: security.User,
+    code: int = security.NO_PERMISSION,
+) -> None:
+    """Fails if a send is accepted without a user, with a wrong password, or from `others`."""
+    fields = remoting.send_fields(topic)
+    with security.Connection(address, ca) as connection:
+        for user in None, USER._replace(password="wrong"), *others:
+            reply = connection.call(user, remoting.SEND_V2, fields, b"x")
+            if reply.code != code:
+                raise RuntimeError(f"{address} does not refuse a send of {user}: {reply}")
+
+
 def add_user(server: Server, ca: pathlib.Path | None = None) -> None:
     """Fails unless the server checks both signatures and rights."""
     with security.Connection(server.address, ca) as connection:
         connection.add_user(USER.name, RIGHTS)
-        fields = remoting.send_fields(f"{TOPIC}-000000")
-        for user in None, USER._replace(password="wrong"), connection.add_user("stranger"):
-            if connection.call(user, remoting.SEND_V2, fields, b"x").code != security.NO_PERMISSION:
-                raise RuntimeError(f"{server.name} does not refuse a send of {user}")
+        stranger = connection.add_user("stranger")
+    check_refusals(server.address, ca, f"{TOPIC}-000000", stranger)
 
 
 def send_and_consume(

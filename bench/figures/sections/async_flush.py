@@ -16,11 +16,6 @@ def measure(run: Run) -> Iterator[str]:
     loads.prime(both)
     sends = everyday.compare_sends(run, both, PIPELINED, PACED)
     client = application.compare(run, both)
-    rate = tables.cell_text(sends[PIPELINED].median(SKYLARK))
-    run.headline = (
-        f"With `ASYNC_FLUSH` on both, Skylark takes {rate} sends per CPU second "
-        f"with 512 in flight, which is {sends[PIPELINED].ratio()} times Java."
-    )
     yield "Both brokers have `ASYNC_FLUSH`, which is Java's default. The loads are those above."
     yield everyday.cost_table({application.LABEL: client} | sends)
     rows = [

@@ -1,20 +1,17 @@
 """Three replicas whose disks and network are as slow as a cloud's, beside Java with the same."""
 
 import functools
-import json
-import signal
-import subprocess
 from collections.abc import Iterator
 
 from bench.figures import brokers, delays, loads, tables
 from bench.figures.brokers import JAVA, SKYLARK, Server
 from bench.figures.run import BENCH, Run, output_of
 from bench.figures.sections import message_types
-from kit import etcd_server, java_broker, java_server, servers, skylark  # type: ignore[import-not-found]
+from kit import etcd_server, java_broker, servers  # type: ignore[import-not-found]
 from kit.replica_group import Group  # type: ignore[import-not-found]
 
 TITLE = "Cloud disks and networks"
-REPLICAS, SENDERS, RATE, BACKLOG = 3, 64, 500, 1_000_000
+REPLICAS, SENDERS, RATE = 3, 64, 500
 KINDS = {"plain": "Plain", "fifo": "FIFO over gRPC", "transaction": "Transactional"}
 # A FIFO consumer acknowledges one message of a queue at a time, which limits its rate.
 FIFO_RATE = 200
@@ -51,13 +48,7 @@ def start_java(run: Run) -> Server:
     replicas = brokers.start_java_replicas(
         directory, names.namesrv, REPLICAS, env=delays.disk_environment(run)
     )
-    port = skylark.free_ports(1, together=2)[0]
-    home = directory / "proxy"
-    proxy = java_server.JavaServer(home, *brokers.JVM_OPTIONS, java_server.PROXY)
-    message_types.configure_java_proxy(home, "cluster", names.namesrv, port)
-    proxy.grpc_port = port
-    proxy.start_unwatched()
-    servers.wait_for_output(proxy, "startup successfully", seconds=180)
+    proxy = message_types.start_java_proxy(run, names.namesrv)
     return Server(
         JAVA, replicas[0].address, [proxy, *replicas], names.namesrv, True, [names], directory
     )
@@ -76,18 +67,18 @@ def measure_kind(run: Run, kind: str, sides: list[Server]) -> tuple[Row, list[Ro
     rates = loads.compare(run, label, sides, full, WARM_UP_LIMITS_S[kind])
     rate = FIFO_RATE if kind == "fifo" else RATE
     paced = functools.partial(message_types.run_round, kind, run.size(5, 0.2), rate=rate)
-    latencies = loads.alternate(run, sides, paced)
+    latencies = loads.alternate(run, sides, paced, for_latency=True)
     per_second = [rates.median(name, "msgs_per_s") for name in (SKYLARK, JAVA)]
     return [label, *per_second, rates.ratio(figure="msgs_per_s"), rates.ratio()], [
         [f"{label}, {end}", *(percentiles(latencies, name, figure) for name in (SKYLARK, JAVA))]
-        for end, figure in (("until the send returns", "ack"), ("until delivery", "e2e"))
+        for figure, end in loads.LATENCY_ENDS.items()
     ]
 
 
 def measure_lone_send(run: Run, sides: list[Server]) -> str:
     lone = loads.sends(run, topic="plain", conns=1, window=1)
     with brokers.start_sink(run) as sink:
-        found = loads.alternate(run, [sink, *sides], lone)
+        found = loads.alternate(run, [sink, *sides], lone, for_latency=True)
     p50_ms = {name: (found.median(name, "ack_p50_us") or 0) / 1000 for name in found}
     sync_ms, round_trip_ms = delays.measure_sync_ms(run), p50_ms.pop(sink.name)
     floor_ms = sync_ms + 2 * round_trip_ms
@@ -99,47 +90,6 @@ def measure_lone_send(run: Run, sides: list[Server]) -> str:
         f"{round_trip_ms:.1f} ms: to the leader, and to its followers. That is {floor_ms:.1f} ms. "
         f"Its p50 is {', and '.join(results)}."
     )
-
-
-def measure_beside_backlog(server: Server, group: str) -> loads.Sample:
-    """The paced load lasts as long as the other group reads."""
-    options = ["--addr", server.address, "--topic", "plain", "--rate", RATE, "--seconds", 120]
-    command = [str(word) for word in (brokers.mqload_program(), "e2e", "--json", *options)]
-    with subprocess.Popen([*command, "--warmup", "0"], stdout=subprocess.PIPE) as paced:
-        reader = loads.mqload(server, "consume", topic="Backlog", group=group, check="len")
-        paced.send_signal(signal.SIGUSR1)
-        sample: loads.Sample = json.loads(paced.communicate()[0].splitlines()[-1])
-    print(sample)
-    if paced.returncode:
-        raise RuntimeError("the paced load has failed")
-    if reader["server_read_mb"] < reader["msgs"] / 2000:
-        raise RuntimeError("less than half of the backlog came from the disk")
-    return sample | {"read_per_s": reader["msgs_per_s"], "disk_mb": reader["server_read_mb"]}
-
-
-def measure_backlog(run: Run, server: Server) -> str:
-    alone, beside = [], []
-    count = run.size(BACKLOG, 64_000)
-    loads.mqload(server, "produce", topic="Backlog", count=count, batch=32, window=4)
-    for group in (f"Backlog{number}" for number in range(run.rounds)):
-        loads.mqload(server, "evict", match="commitlog")
-        server.wait_until_idle()
-        with delays.applied(run):
-            seconds = run.size(3, 0.3)
-            alone.append(loads.mqload(server, "e2e", topic="plain", rate=RATE, seconds=seconds))
-            beside.append(measure_beside_backlog(server, group))
-    found = loads.Comparison(alone=alone, beside=beside)
-    read_per_s, disk_mb = (found.median("beside", key) or 0 for key in ("read_per_s", "disk_mb"))
-    rows: list[Row] = []
-    for label, key in ("Until the send returns", "ack_p99_us"), ("Until delivery", "e2e_p99_us"):
-        p99_ms = ((found.median(name, key) or 0) / 1000 for name in found)
-        rows.append([label, *p99_ms, found.ratio("beside", "alone", key)])
-    return (
-        f"Another consumer group reads a backlog from Skylark's leader, "
-        f"{tables.number(read_per_s)} messages a second, for which the broker reads "
-        f"{tables.number(disk_mb)} MB from the disk. Reads are not delayed. "
-        "Java has stopped by then, and the generator is `mqload`.\n\n"
-    ) + tables.table([f"p99 in ms at {RATE} a second", "Alone", "Beside it", "Ratio"], rows)
 
 
 def measure(run: Run) -> Iterator[str]:
@@ -161,6 +111,3 @@ def measure(run: Run) -> Iterator[str]:
     rows = [row for _, latencies in results.values() for row in latencies]
     yield tables.table(["Latency in ms: p50, p99, p99.9", SKYLARK, JAVA], rows)
     yield lone_send
-    for java in sides[1:]:
-        java.__exit__()
-    yield measure_backlog(run, sides[0])

@@ -1,10 +1,9 @@
 """The loads that most applications have, beside the Java broker and the empty sink."""
 
 import os
-import pathlib
 from collections.abc import Iterator
 
-from bench.figures import application, brokers, loads, tables
+from bench.figures import application, brokers, disk, loads, tables
 from bench.figures.brokers import JAVA, SINK, SKYLARK, Server
 from bench.figures.run import Run
 
@@ -13,7 +12,7 @@ PIPELINED, PACED = "Send, 512 in flight", "Send 2,000 a second"
 MANY_CONNECTIONS = "Send, 256 connections with one in flight each"
 CONSUME = "Consume from memory, 32 a pull"
 QUEUES, BACKLOG, PASSES = 8, 200_000, 3
-BODY_BYTES, SECTOR_BYTES = 1024, 512
+BODY_BYTES = 1024
 METHOD = f"""\
 Both brokers have `SYNC_FLUSH`, which is Skylark's default.
 With the official client, 16 threads send synchronously, with keys, and two push consumer groups
@@ -43,19 +42,12 @@ def compare_consuming(run: Run, both: list[Server]) -> loads.Comparison:
         return loads.compare(run, CONSUME, [sink, *both], consume)
 
 
-def device_bytes_written(directory: pathlib.Path) -> int:
-    """Returns 0 if the file system names no block device."""
-    device = directory.stat().st_dev
-    counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    return int(counters.read_text().split()[6]) * SECTOR_BYTES if counters.exists() else 0
-
-
 def compare_sends(run: Run, both: list[Server], *labels: str) -> Results:
     def send_paced(server: Server) -> loads.Sample:
-        before = device_bytes_written(run.directory)
+        before = disk.bytes_written(run.directory)
         sample = loads.mqload(server, "produce", rate=2000, seconds=run.size(2, 0.5), warmup=0)
         os.sync()
-        written = device_bytes_written(run.directory) - before
+        written = disk.bytes_written(run.directory) - before
         return sample | {"disk": written / (sample["msgs"] * BODY_BYTES)}
 
     sends = {
@@ -64,7 +56,12 @@ def compare_sends(run: Run, both: list[Server], *labels: str) -> Results:
         PACED: (send_paced, 40),
     }
     with brokers.start_sink(run) as sink:
-        return {label: loads.compare(run, label, [sink, *both], *sends[label]) for label in labels}
+        return {
+            label: loads.compare(
+                run, label, [sink, *both], *sends[label], for_latency=label != MANY_CONNECTIONS
+            )
+            for label in labels
+        }
 
 
 def compare_small_sends(run: Run, both: list[Server]) -> Results:
@@ -98,17 +95,6 @@ def memory_row(label: str, both: list[Server], key: str) -> Row:
     return [label, cells[SKYLARK], cells.get(JAVA)]
 
 
-def headline(results: Results) -> str:
-    client = results[application.LABEL]
-    rows: list[Row] = [
-        [f"{application.LABEL} to two consumer groups", *client.cells()],
-        [*latency_row("Its latency from send to delivery: p50, p99", client, "e2e"), None],
-        [PIPELINED, *results[PIPELINED].cells()],
-        [CONSUME, *results[CONSUME].cells()],
-    ]
-    return tables.table(["Messages per server CPU second", *tables.BESIDE_JAVA], rows)
-
-
 def measure(run: Run) -> Iterator[str]:
     both = brokers.start_both(run, brokers.SYNC_FLUSH)
     memory = [memory_row("Resident memory after the start", both, "VmRSS")]
@@ -118,7 +104,6 @@ def measure(run: Run) -> Iterator[str]:
     client = application.compare(run, both)
     results = {application.LABEL: client} | results | compare_small_sends(run, both)
     memory.append(memory_row("Memory after all loads, without mapped files", both, "RssAnon"))
-    run.headline = headline(results)
     yield METHOD
     yield cost_table(results)
     latencies = [

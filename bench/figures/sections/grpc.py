@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator
 
-from bench.figures import brokers, loads, tables
+from bench.figures import brokers, disk, loads, tables
 from bench.figures.brokers import SKYLARK, Server
 from bench.figures.run import BENCH, Run, output_of
 from kit import servers, skylark  # type: ignore[import-not-found]
@@ -31,7 +31,10 @@ def measure_rates(run: Run, server: Server) -> Rows:
     timing = {"seconds": run.size(1.5, 0.5), "warmup": 0.2}
 
     def compare(mode: str, topic: str, **options: object) -> loads.Comparison:
-        return loads.compare(run, mode, [server], lambda s: grpcload(s, mode, topic, **options))
+        def load(side: Server) -> loads.Sample:
+            return grpcload(side, mode, topic, **options)
+
+        return loads.compare(run, mode, [server], load, for_latency="rate" in options)
 
     for topic in "Sends", "Backlog":
         brokers.create_topic(server, topic)
@@ -63,6 +66,7 @@ def measure_deliveries(run: Run, server: Server) -> Rows:
     }
     empty = total = 0.0
     for label, (proxy, noise, trials) in setups.items():
+        disk.settle(run)
         sample = grpcload(
             proxy, "empty", "Waiting", trials=run.size(trials, 5), pause=4, noise=noise
         )

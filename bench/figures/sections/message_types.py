@@ -5,12 +5,13 @@ import functools
 import itertools
 import json
 import pathlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 from bench.figures import brokers, loads, tables
 from bench.figures.brokers import SYNC_FLUSH, JAVA, SKYLARK, Server
 from bench.figures.run import BENCH, Run, output_of
-from kit import java_broker, remoting, servers, skylark  # type: ignore[import-not-found]
+from kit import java_broker, java_server, remoting, servers, skylark  # type: ignore[import-not-found]
 
 TITLE = "Message types"
 METHOD = """\
@@ -38,13 +39,28 @@ FIFO_GROUP = "fifo"
 fifo_topics = (f"fifo-{number}" for number in itertools.count())
 
 
-def configure_java_proxy(home: pathlib.Path, mode: str, namesrv: str, grpc_port: int) -> None:
+def configure_java_proxy(
+    home: pathlib.Path, mode: str, namesrv: str, grpc_port: int, **more: object
+) -> None:
     """The proxy also takes the next port."""
     proxy = {"proxyMode": mode, "grpcServerPort": grpc_port, "remotingListenPort": grpc_port + 1}
     proxy |= {"namesrvAddr": namesrv, "localServeAddr": skylark.HOST}
     proxy |= {"rocketMQClusterName": "DefaultCluster"}
     (home / "conf").mkdir(exist_ok=True)
-    (home / "conf/rmq-proxy.json").write_text(json.dumps(proxy))
+    (home / "conf/rmq-proxy.json").write_text(json.dumps(proxy | more))
+
+
+def start_java_proxy(
+    run: Run, namesrv: str, options: Sequence[str] = (), **settings: object
+) -> Any:
+    """Returns the process, with its `grpc_port`. The next port is for remoting clients."""
+    port, home = skylark.free_ports(1, together=2)[0], brokers.new_directory(run)
+    proxy = java_server.JavaServer(home, *brokers.JVM_OPTIONS, *options, java_server.PROXY)
+    configure_java_proxy(home, "cluster", namesrv, port, **settings)
+    proxy.grpc_port = port
+    proxy.start_unwatched()
+    servers.wait_for_output(proxy, "startup successfully", seconds=180)
+    return proxy
 
 
 def start_java_with_proxy(run: Run, *own: str) -> Server:

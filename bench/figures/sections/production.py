@@ -56,7 +56,7 @@ def start_java(run: Run, certificates: Certificates) -> Server:
     settings = [*security.SETTINGS, *JAVA_SETTINGS]
     options = [f"-D{line}" for line in tls_settings(certificates)]
     replicas = brokers.start_java_replicas(directory, names.namesrv, REPLICAS, settings, options)
-    return Server(JAVA, replicas[0].address, [*replicas, names], is_jvm=True)
+    return Server(JAVA, replicas[0].address, [*replicas, names], names.namesrv, is_jvm=True)
 
 
 def prepare(server: Server, certificates: Certificates) -> Server:
@@ -78,7 +78,7 @@ def measure(run: Run) -> Iterator[str]:
         sample = secured.send_and_consume(server, run.size(3, 0.2), certificates.ca)
         return sample | {"e2e_p99_ms": sample["e2e_p99_us"] / 1000}
 
-    result = loads.compare(run, TITLE, sides, load, WARM_UP_LIMIT_S)
+    result = loads.compare(run, TITLE, sides, load, WARM_UP_LIMIT_S, for_latency=True)
     yield (
         "Three replicas with `SYNC_FLUSH`, TLS and ACLs must all acknowledge each send. "
         f"Producers keep 512 sends in flight to {secured.TOPICS:,} topics of {secured.QUEUES} "

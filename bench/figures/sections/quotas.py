@@ -23,8 +23,8 @@ def quotas(run: Run) -> Iterator[str]:
         "The load generators run on the same machine.\nA refused send is still decoded and "
         "authenticated. Ranges in parentheses are quartiles."
     )
-    rows = [(figure.name, figure.result(), figure.aim()) for figure in figures]
-    yield tables.table(["Figure", "Result", "Aim"], rows)
+    rows = [(figure.name, figure.result()) for figure in figures]
+    yield tables.table(["Figure", "Result"], rows)
 
 
 def dedup(run: Run) -> Iterator[str]:
@@ -33,7 +33,9 @@ def dedup(run: Run) -> Iterator[str]:
         f"`bench/dedup` starts with {entries:,} remembered messages. Deduplication costs a cache "
         "miss, the key, and a second checksum of the body."
     )
-    yield output_of(BENCH / "dedup", run.binary, "--entries", entries, "--rounds", rounds).strip()
+    output = output_of(BENCH / "dedup", run.binary, "--entries", entries, "--rounds", rounds)
+    header, _, *rows = ([label, cells[0]] for label, cells in tables.parse(output).items())
+    yield tables.table(header, rows)
 
 
 def http_waits(run: Run) -> str:
