@@ -8,6 +8,7 @@ theme:
 strict: true
 hooks:
   - tools/site_examples.py
+  - tools/site_menus.py
 nav:
   - Start:
       - Quick start: start/quick-start.md
@@ -128,7 +129,7 @@ nav:
           - Quotas, shares and memory: reference/quotas.md
           - Mixed versions: reference/mixed-versions.md
           - Migration: reference/migration.md
-  - Internals:
+  - For developers:
       - Architecture: internals/architecture.md
       - Modules: internals/modules.md
       - Threads: internals/threads.md
