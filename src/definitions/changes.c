@@ -1,4 +1,9 @@
-/* changes.c: queues the owner's changes, and commits them in batches. */
+/* changes.c: queues the owner's changes, and commits them in batches.
+ *
+ * A batch is computed from the copy, and written with a new head on condition that the head is
+ * unchanged. After a lost race it is computed again. From the fourth loss on, the leader pauses for
+ * a random time that doubles up to 2 s.
+ */
 #include "definitions/engine.h"
 
 #include <assert.h>

@@ -1,4 +1,9 @@
-/* source_cache.c: keeps in memory what the source holds, by a list and then a watch. */
+/* source_cache.c: keeps in memory what the source holds, by a list and then a watch.
+ *
+ * The leader first reads the head, and lists the records in pages at one revision only if that
+ * differs from its own. It begins again when the watch ends, after at most 1 s, or when a
+ * transaction does not name the previous head as its parent.
+ */
 #include "base/backoff.h"
 #include "base/log.h"
 #include "definitions/engine.h"

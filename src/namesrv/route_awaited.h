@@ -2,6 +2,11 @@
  *
  * Such a group may have stored a message that is about to be repeated, so the topic's route still
  * names it (invariant N13). Internal to the route table.
+ *
+ * After its own start, a name server does not know the topics of a missing group. It awaits each
+ * saved member, and each shard of its process, for all such topics of that cluster, with 0 queues.
+ * That can refuse sends needlessly, but leads no id astray. It does the same beyond 100,000 pairs
+ * of a topic and an awaited group, and awaits at most 4,096 groups.
  */
 #ifndef SKYLARK_NAMESRV_ROUTE_AWAITED_H
 #define SKYLARK_NAMESRV_ROUTE_AWAITED_H

@@ -5,6 +5,11 @@
  *   - for each group that was up at its last stop, as long as that group's master answers a probe;
  *   - without a saved list, for as many masters as a returning broker has last heard of.
  * Thread: loop.
+ *
+ * The probe is GET_REPLICATION_STATUS, and a refusal also shows that the broker runs. Meanwhile the
+ * name server closes a stock client's connection instead of refusing its request. After a refusal,
+ * a Go producer without a route builds one from TBW102 at the next name server, and a Java client
+ * stays with the same name server.
  */
 #ifndef SKYLARK_NAMESRV_STARTUP_H
 #define SKYLARK_NAMESRV_STARTUP_H

@@ -1,5 +1,10 @@
 /* heap_trim.h: lets long-lived threads return their freed memory to the system. An allocator with
- * a heap for each thread cannot do that from another thread. */
+ * a heap for each thread cannot do that from another thread.
+ *
+ * Each loop and each worker trims its own heap, at most every 5 s: a loop before it sleeps, and a
+ * worker after a job. A worker without jobs keeps what it has. mimalloc 2.0 also keeps freed memory
+ * in segments that a thread no longer uses, so the tier's idle cache returns its blocks itself.
+ */
 #ifndef SKYLARK_OS_HEAP_TRIM_H
 #define SKYLARK_OS_HEAP_TRIM_H
 

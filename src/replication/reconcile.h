@@ -1,5 +1,16 @@
 /* reconcile.h: decides from two epoch lists whether a follower's log can continue with the
  * leader's, must be truncated first, or has diverged for good. No I/O. Thread: any.
+ *
+ * The follower ignores its entries that start past the end of its log, and looks for its newest
+ * entry that the leader has with the same number and start. The common end is the smaller of that
+ * epoch's two ends. Without such an entry, only the bytes before all epochs can be common.
+ *
+ * An empty follower copies from the leader's first offset. One that ends at the common end compares
+ * its last record and continues, and a longer one truncates there. If the leader has deleted the
+ * common end, the follower empties its store. It refuses if the common end is below its confirm
+ * offset or it has seen a higher epoch than the leader's, unless an unclean election allows the
+ * loss. It also refuses if it is ahead within the leader's current epoch, or if its last record
+ * differs. A log without epochs is never truncated.
  */
 #ifndef SKYLARK_REPLICATION_RECONCILE_H
 #define SKYLARK_REPLICATION_RECONCILE_H

@@ -1,5 +1,18 @@
 /* history.h: what has changed in a file since it was last applied with --changes-of
- * (docs/internals/protocol/applied-files.md). No I/O; any thread. */
+ * (docs/internals/protocol/applied-files.md). No I/O; any thread.
+ *
+ * Nothing has changed if the file's digest is the source's latest. A source without an entry may
+ * have any digest of the record. Otherwise a part has changed if the file and the record differ in
+ * it. When the brokers have accepted all changes, the file's parts replace those of the same items,
+ * and those of the source's previous file.
+ *
+ * A source without an entry first records the items that exist on the broker and that the record
+ * lacks. That is saved before any change, so a second attempt completes an interrupted one. If
+ * these are only settings, Super users, and topics and groups as clients create them, the file
+ * counts as never applied. Then only the settings that differ from their defaults are recorded, and
+ * only on a broker with topics. With --assume-applied, any topic or group of the file shows that it
+ * was applied, and the missing items are recorded too.
+ */
 #ifndef SKYLARK_ADMIN_DEFINITIONS_FILE_HISTORY_H
 #define SKYLARK_ADMIN_DEFINITIONS_FILE_HISTORY_H
 

@@ -1,5 +1,10 @@
 /* checkpoint.c: the engine's journal records, when a checkpoint is due, and the marker that says
- * that one is complete. The marker is also the store's anchor, which bounds retention. */
+ * that one is complete. The marker is also the store's anchor, which bounds retention.
+ *
+ * A checkpoint begins when the log has grown by 64 MiB and by 8 times the last checkpoint, or when
+ * it has reached a new file and has grown by the size of that checkpoint. A start or failover reads
+ * the log from there before it accepts MQTT clients; RocketMQ clients do not wait for that.
+ */
 #include "broker/mqtt/state.h"
 
 #include "base/log.h"

@@ -1,5 +1,13 @@
 /* A round collects the broadcasting consumers of this broker and of the other masters. Rounds
- * repeat while a queue is held back from producers, or while a master does not answer. */
+ * repeat while a queue is held back from producers, or while a master does not answer.
+ *
+ * A registration of new queues waits at most 500 ms for a round. The broker still stores a message
+ * that is sent to a held queue, and a change of the permission that copies the route's queue
+ * counts, as updateTopicPerm does, keeps the held queues. While a group drains, a broker's first
+ * queues of a topic are not held. For up to 60 s, a drain or a removal of queues waits for a
+ * consumer that has not reached this broker yet. The other masters also learn of the clients that
+ * are away, and a client that was subscribed when the topic was created is sent back too.
+ */
 #include "broker/start_offsets/new_queues.h"
 
 #include "base/log.h"

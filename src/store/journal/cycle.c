@@ -1,4 +1,9 @@
-/* cycle.c: decides when the tails go to the queue files, and what each sync vouches for. */
+/* cycle.c: decides when the tails go to the queue files, and what each sync vouches for.
+ *
+ * The sync that moves the checkpoint does not wait for flushIntervalConsumeQueue if the tails are
+ * due again and hold 2 MiB in all. While it runs, tails that average 2 KiB are written early, as
+ * far as their records are synced.
+ */
 #include "store/state.h"
 
 #include "base/log.h"

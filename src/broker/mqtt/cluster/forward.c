@@ -1,5 +1,11 @@
 /* forward.c: sends the outbox's messages of one topic to a broker that has it, as a producer's
- * batches. One batch is in flight, and it is for one queue. */
+ * batches. One batch is in flight, and it is for one queue.
+ *
+ * After a failed request, a restart or a failover, each doubtful message is first looked up there
+ * by its UNIQ_KEY. A message is stored twice only if that broker cannot show it: it has
+ * messageIndexEnable=false, its disk, index or replicas are still behind, or it is down and another
+ * broker has the topic.
+ */
 #include "base/log.h"
 #include "broker/mqtt/cluster/state.h"
 #include "broker/mqtt/record.h"

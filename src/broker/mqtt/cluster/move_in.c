@@ -1,6 +1,12 @@
 /* move_in.c: MQTT_COPY and MQTT_HAND_OVER, by which this broker becomes the session broker.
  *
- * Copies mean nothing until a hand-over names them, so an abandoned move needs no cleaning up. */
+ * Copies mean nothing until a hand-over names them, so an abandoned move needs no cleaning up.
+ *
+ * The log keeps the copies for 60 s after the last one, unless the disk is short of space. With the
+ * backup on, it then keeps them until the source is removed, or answers GET_BACKUP_STATUS without
+ * `replaying`. Copies that a leader finds at its start stay even on a full disk, until the source
+ * sends more.
+ */
 #include "broker/resize/drain_state/drain_state.h"
 #include "broker/cluster_client.h"
 #include "broker/handlers.h"

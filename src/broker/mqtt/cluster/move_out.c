@@ -1,4 +1,10 @@
-/* move_out.c: moves the sessions of a fenced session broker to another group, stage by stage. */
+/* move_out.c: moves the sessions of a fenced session broker to another group, stage by stage.
+ *
+ * With the backup on, the stages of copying and exporting each end only when the target's backup
+ * has what was sent. Exporting fails after 10 s of that wait. A source that first learns of its
+ * move from a gateway asks the target with MQTT_LOCATE. If the target lacks the move and no
+ * hand-over is pending, the source records its own name in the generation after that move.
+ */
 #include "base/backoff.h"
 #include "base/log.h"
 #include "base/printable.h"

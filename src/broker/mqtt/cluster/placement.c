@@ -2,7 +2,11 @@
  *
  * All publishes to an ordered topic go to one group, which changes only with the layout, so that
  * consumers wait at its cut (SB14). That is the session broker if the layout lists it, and else the
- * first group. A move changes no layout, so after one it is always the first group. */
+ * first group. A move changes no layout, so after one it is always the first group.
+ *
+ * A publish also goes through the outbox while this broker is fenced, has no write queue of the
+ * topic in a managed cluster, or waits for the cuts of a new layout.
+ */
 #include "broker/definitions/definitions.h"
 #include "broker/resize/drain_state/drain_state.h"
 #include "broker/resize/layout/layout.h"

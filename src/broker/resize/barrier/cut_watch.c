@@ -1,5 +1,9 @@
 /* Follows each topic's cuts to their end: notes the broker groups whose consumers have all
- * finished, and drops a cut when the messages before it have expired. */
+ * finished, and drops a cut when the messages before it have expired.
+ *
+ * So a new consumer group, or one whose offsets are reset, reads in order too. Of the cuts that all
+ * consumers have passed, a topic keeps the newest 8.
+ */
 #include "base/backoff.h"
 #include "broker/resize/barrier/barrier.h"
 #include "broker/resize/barrier/cut_backlog.h"

@@ -1,4 +1,11 @@
-/* Finds the topics that depend on a retiring group, and gives them to the others. */
+/* Finds the topics that depend on a retiring group, and gives them to the others.
+ *
+ * This waits until every group that is not drained answers. If no active group has writable queues
+ * of a topic, one gets the same queues, chosen by the hash of the name. An ordered topic's write
+ * queues here become 0, as a change of its layout with routePollMillis as the pause. The group gets
+ * no topic that is created for the cluster meanwhile. Static, retry and dead-letter topics do not
+ * change, and take sends until the group is drained.
+ */
 #include "broker/resize/drain/state.h"
 
 #include "broker/resize/layout/layout.h"

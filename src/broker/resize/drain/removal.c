@@ -1,5 +1,12 @@
 /* Clears away a member whose record says that it is removed: its places in the topics, its failover
- * record, and last the member record. Any active leader may do or repeat each step (DR5). */
+ * record, and last the member record. Any active leader may do or repeat each step (DR5).
+ *
+ * The first active leader by name begins, and each further one joins in a second later. A topic
+ * that no active group has goes to one, empty. The group's replicas stop serving when they read the
+ * mark in the failover record, but still report ready, because their process may have other shards.
+ * The tool waits for the last step before the name servers forget the member, because a replica
+ * that starts before the mark is written still registers.
+ */
 #include "broker/resize/drain/state.h"
 
 #include "base/log.h"
