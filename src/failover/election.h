@@ -2,6 +2,10 @@
  *
  * A store from a snapshot looks like one after a crash, so only the other logs can show that it is
  * behind. The replicas compare theirs through the record. No I/O. Thread: any.
+ *
+ * Such a replica is elected provisionally, with the end of its log in the field `provisional`. A
+ * swap clears the field when the in-sync set has reported. Until then, another member elects itself
+ * if its log continues the leader's, and if it has `wasInSync`, has `restored`, or meets F8.
  */
 #ifndef SKYLARK_FAILOVER_ELECTION_H
 #define SKYLARK_FAILOVER_ELECTION_H

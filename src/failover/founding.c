@@ -1,4 +1,8 @@
-/* Founds a group, and keeps empty replicas from taking the name of one that etcd has lost (F15). */
+/* Founds a group, and keeps empty replicas from taking the name of one that etcd has lost (F15).
+ *
+ * If an empty store does found a group, and a store of another group sets `claim` for that name,
+ * the new group gives the name up, unless it has messages.
+ */
 #include "failover/node.h"
 
 #include "base/log.h"

@@ -3,6 +3,10 @@
  * Its name servers, and its brokers before 4.9.1, leave an unknown request unanswered. So a peer's
  * connection remembers the version in its server's replies, and answers in the server's place
  * (R15). A version is an ordinal of Java's MQVersion; 0 means unknown. Thread: any.
+ *
+ * The highest version in the replies counts, and a new connection starts without one. If such a
+ * request has waited 200 ms before any reply has arrived, the peer sends one version probe. A long
+ * poll causes no probe.
  */
 #ifndef SKYLARK_RPC_SERVER_VERSION_H
 #define SKYLARK_RPC_SERVER_VERSION_H

@@ -5,6 +5,9 @@
  * With a tier, store_hold_waiting() and store_hold_in_flight() hold a file only until its upload.
  * A leader lists what waits before each round of cleaning; a replica is told its leader's result.
  * `kind` is a static text for the operator, such as "a timer message". Thread: the store's loop.
+ *
+ * A hold ends only when the log is final up to the records that ended the message's wait. A replica
+ * cleans nothing before it has learnt its leader's hold.
  */
 #ifndef SKYLARK_STORE_HOLD_H
 #define SKYLARK_STORE_HOLD_H

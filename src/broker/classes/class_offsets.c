@@ -1,4 +1,9 @@
-/* Operations on all offsets of a class: where it starts, and what becomes of them when it ends. */
+/* Operations on all offsets of a class: where it starts, and what becomes of them when it ends.
+ *
+ * In a static topic, the newest segment with an offset is the class's position (SC9). Until the
+ * class has an offset in a later segment, a separate cursor tracks what was copied from that
+ * segment to its heir.
+ */
 #include "broker/classes/classes_state.h"
 
 #include "broker/delay/timed_move.h"

@@ -1,7 +1,11 @@
 /* In a group with subscription.heir, the broker consumes in place of a gone class: it reads at the
  * class's own offsets, and has handover.c copy the messages to a living class (invariant SC11).
  * Without an heir, a gone class of mode isolate follows its successors in the same way, up to the
- * first message that only it subscribes to (invariant SC15). */
+ * first message that only it subscribes to (invariant SC15).
+ *
+ * The record of a dropped class stays until the messages that were waiting at the drop have
+ * arrived, even if the group loses its heir.
+ */
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"

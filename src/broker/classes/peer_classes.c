@@ -1,6 +1,13 @@
 /* No consumer brings a gone class to a broker that was added or was down, yet the heir is owed its
  * messages there too. So the brokers ask each other for the classes of a group with an heir, create
- * the gone ones, and keep each for as long as another broker needs it (invariant SC14). */
+ * the gone ones, and keep each for as long as another broker needs it (invariant SC14).
+ *
+ * A class is created with the age that it has on the other broker. It does not expire here in three
+ * cases: it has not yet expired on a broker that answers; a known broker group does not answer; or
+ * a broker group that has its topic has no class, or no room for this one. If neither etcd nor a
+ * name server knows the broker groups that are down, the class file has the names of those that
+ * lacked the class.
+ */
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"

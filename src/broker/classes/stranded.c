@@ -1,6 +1,10 @@
 /* Pops read the pop retry topics, and push consumers read %RETRY%group. When a group or class has
  * changed from one kind of consumer to the other, this has handover.c move its retries to where
- * they are read now (invariant SC13). Requests decide that, because gRPC ignores a group's mode. */
+ * they are read now (invariant SC13). Requests decide that, because gRPC ignores a group's mode.
+ *
+ * The offset passes expired retries that could still come back only in order to reach a newer
+ * retry, and ../retention then records them as it does for a pull.
+ */
 #include "broker/classes/classes_state.h"
 
 #include "broker/breaks/breaks.h"

@@ -1,5 +1,11 @@
 /* Proves from the commit log that a message is a duplicate. The table only says where to look
- * (invariants DD1 and DD2). */
+ * (invariants DD1 and DD2).
+ *
+ * A half message is a duplicate of a committed message with the same DEDUP_ID. It is a duplicate of
+ * an open transaction only if that one has the same UNIQ_KEY, was not answered with an error, and
+ * was never checked; any other may be about to be rolled back (DD4). If one message is committed
+ * several times, only the first commit is stored.
+ */
 #include "broker/accounts/access.h"
 #include "broker/breaks/breaks.h"
 #include "broker/dedup/state.h"

@@ -1,6 +1,11 @@
 /* Tells the retry of a send from a new send of the same, unchanged message object. Their bytes are
  * the same, but a client retries only after an error, a timeout or the loss of its connection
- * (invariant DD7). */
+ * (invariant DD7).
+ *
+ * So the broker expects a retry after an error for that id, while its reply is overdue and not yet
+ * written, or if a connection may have been lost. Once an id is stored twice with the same content,
+ * no further send of it counts as a retry.
+ */
 #include "base/clamped.h"
 #include "broker/dedup/drops.h"
 #include "broker/dedup/state.h"

@@ -1,5 +1,13 @@
 /* A group that learns of a topic's deletion late may have acknowledged messages for its successor.
- * This decides whether the topic's queues may still go (BD8). */
+ * This decides whether the topic's queues may still go (BD8).
+ *
+ * Whatever the clocks say, a message may be the successor's if the leader accepted it no earlier
+ * than 10 s before the copy was last current. All messages may be if an earlier leader has saved
+ * that it was cut off from etcd. If the group has such a message and sees only a tombstone, it
+ * first has etcd confirm that there is no successor. It refuses sends to the topic from before that
+ * request until the answer. If the request fails, it accepts them again, and starts over when etcd
+ * answers.
+ */
 #include "broker/definitions/state.h"
 
 #include "base/clamped.h"

@@ -1,5 +1,8 @@
 /* The file config/mirrorProgress.json: the store ids of this cluster, and each mirror's checkpoint.
  * A checkpoint only shortens the search for marks, so a broker starts without one (invariant MR2).
+ *
+ * It also keeps what the marks of expired copies recorded. The log files of copies after the
+ * checkpoint are kept, unless the disk is short of space.
  */
 #include "broker/mirrors/mirrors.h"
 

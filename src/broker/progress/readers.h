@@ -3,6 +3,11 @@
  * A reader need not be online. System groups and deleted groups are no readers, and neither is a
  * class in a topic to which only other classes subscribe. Nothing here reads the disk.
  * Thread: broker loop.
+ *
+ * That a queue was retired as consumed is not saved, but inferred from its readers (PG4). So the
+ * queue counts again if all of them are deleted, or are broadcasting and offline. A connected
+ * broadcasting group is owed nothing in a queue beyond both the read and the write queue count,
+ * even if an operator has hidden that queue by hand.
  */
 #ifndef SKYLARK_BROKER_PROGRESS_READERS_H
 #define SKYLARK_BROKER_PROGRESS_READERS_H

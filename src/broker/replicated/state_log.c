@@ -1,5 +1,10 @@
 /* Appends the broker's state to the state topic, one batch at a time, and answers those who wait
- * when the in-sync replicas have it. */
+ * when the in-sync replicas have it.
+ *
+ * A full batch follows when a new log file has begun, or when a replay would cost more than 4 MiB
+ * plus four images (RP5). While confirmations take longer than a tick, the full batch for a new log
+ * file is delayed, by at most one more file.
+ */
 #include "broker/replicated/state_log.h"
 
 #include "base/log.h"

@@ -4,6 +4,10 @@
  * rolled) if it lies below `checked` and its slot is before `read_ms`. The unfinished ones below
  * `checked` lie in `ranges`, so a rebuild skips the rest of the topic, which is mostly pop records.
  * No I/O; any thread.
+ *
+ * A message rolls, that is, is stored again, if it is due too far ahead for the wheel. That depends
+ * only on its record, so all leaders agree on it (RP8). No progress is saved while the clock is
+ * behind slots that were already delivered, for up to 10 minutes.
  */
 #ifndef SKYLARK_BROKER_REPLICATED_TIMER_PROGRESS_H
 #define SKYLARK_BROKER_REPLICATED_TIMER_PROGRESS_H

@@ -1,6 +1,10 @@
 /* paging.c: a run of deliveries becomes a page of level 1, a run of those a page of level 2, and so
  * on. Between two places where a queue is read, the levels rise and then fall, so memory holds at
- * most two runs of each level there. */
+ * most two runs of each level there.
+ *
+ * One element of the queue stands for each page, so memory grows with the logarithm of the backlog.
+ * Pages hold no QoS 0 message, and cannot move to another log.
+ */
 #include "mqtt/delivery/paging.h"
 
 #include "mqtt/journal/entries.h"

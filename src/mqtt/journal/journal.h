@@ -1,7 +1,13 @@
 /* journal.h: appends batches of journal entries, and tracks what the host has confirmed.
  *
  * A ticket numbers a message or batch in the order of the log. It lets a packet wait for entries
- * whose log offset is not known yet. Ticket 0 is always confirmed. */
+ * whose log offset is not known yet. Ticket 0 is always confirmed.
+ *
+ * A PUBLISH, PUBACK or PUBREC waits until its message is confirmed (M1). CONNACK, SUBACK, UNSUBACK,
+ * PUBCOMP, PUBREL and a PUBLISH of QoS 2 wait for their journal entries. The packet id of an
+ * inbound QoS 2 message, and the flag that a message is a will, are in the message's seal, so they
+ * are stored atomically with it.
+ */
 #ifndef SKYLARK_MQTT_JOURNAL_JOURNAL_H
 #define SKYLARK_MQTT_JOURNAL_JOURNAL_H
 

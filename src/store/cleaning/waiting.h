@@ -2,7 +2,11 @@
  *
  * Their records expire when they no longer wait, whatever their age. A round's list counts once the
  * log is final as far as it reached then, because a crash can take back later deliveries.
- * Thread: the store's loop. */
+ * Thread: the store's loop.
+ *
+ * The log keeps a delivery until the progress that includes it has been saved, so a start does not
+ * deliver the message again from the tier.
+ */
 #ifndef SKYLARK_STORE_CLEANING_WAITING_H
 #define SKYLARK_STORE_CLEANING_WAITING_H
 

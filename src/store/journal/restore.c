@@ -2,6 +2,10 @@
  *
  * Usually the queues take their ends and tails from it, and no queue file is opened. If anything is
  * in doubt, its entries go to the files first, and recovery then judges them like any others.
+ *
+ * A segment of the journal is valid only while the checkpoint file is the one that this segment or
+ * a predecessor names. A mark is a newer checkpoint, which is valid once the journal up to that
+ * mark has been applied (S29).
  */
 #include "store/state.h"
 

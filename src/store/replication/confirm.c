@@ -1,4 +1,9 @@
-/* confirm.c: holds back visibility and answers until the confirm offset has passed them (S24). */
+/* confirm.c: holds back visibility and answers until the confirm offset has passed them (S24).
+ *
+ * While the file `failover` exists, a start hides the log after the checkpoint's offset until it is
+ * confirmed again. A log without that file counts as confirmed. A shutdown with hidden records
+ * leaves `abort` in place, so that a Java broker builds their entries too.
+ */
 #include "store/state.h"
 
 #include <assert.h>

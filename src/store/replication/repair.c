@@ -1,4 +1,10 @@
-/* repair.c: lists the records that must be fetched again, and holds their readers back (S28). */
+/* repair.c: lists the records that must be fetched again, and holds their readers back (S28).
+ *
+ * store_enable_repair(), or the first repair from a backup, enables this. A repair writes only
+ * verified records, writes them only over corrupt ones, and syncs them. At most 4,096 offsets are
+ * tracked besides the known corrupt records, and one offset is repaired at most three times in a
+ * run.
+ */
 #include "store/state.h"
 
 #include "base/log.h"

@@ -1,5 +1,12 @@
 /* copies.c: decides whether a store is a copy, and gives it the manifest of one (T10). The tier has
- * no task before that, so these functions may replace its manifest. */
+ * no task before that, so these functions may replace its manifest.
+ *
+ * A store is a copy if its `tier-identity` is not the very file that it wrote. A copy gets the
+ * manifest that a restored store would get, unless it joins the same etcd record as before, and
+ * remembers which objects the original owned. While the file `copy` exists, that manifest stays
+ * local. Without that file, as after `rejoin` or under release 0.3.0, a leader publishes it as a
+ * new lineage that owns no older object.
+ */
 #include "store/tier/state.h"
 
 #include "base/log.h"

@@ -3,6 +3,11 @@
  * All answers come from the manifest that is durable on the local disk, and leave out deleted
  * topics. Pointers to segments are valid until the turn ends. Functions that take the store accept
  * one without a tier. Thread: the store's loop.
+ *
+ * In a blind store, reads below the start of the log fail (T1). So does the first append to a
+ * queue, unless a failover group has supplied the ends of the queues. A new leader of a failover
+ * group must assume a later manifest until it has committed its claim. Blindness also ends when a
+ * listing shows no lineage that the log continues, even if no PUT succeeds.
  */
 #ifndef SKYLARK_STORE_TIER_CORE_H
 #define SKYLARK_STORE_TIER_CORE_H

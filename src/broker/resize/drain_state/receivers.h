@@ -1,5 +1,9 @@
 /* receivers.h: tracks which of this group's moves are in the backups of the groups that received
- * them (invariant DR8). Moves are numbered from 1. Thread: broker loop. */
+ * them (invariant DR8). Moves are numbered from 1. Thread: broker loop.
+ *
+ * The sender's own backup points wait up to 30 s for those backups, which covers the moves of a
+ * leader that runs release 0.3.0.
+ */
 #ifndef SKYLARK_BROKER_DRAIN_STATE_RECEIVERS_H
 #define SKYLARK_BROKER_DRAIN_STATE_RECEIVERS_H
 

@@ -2,7 +2,13 @@
  *
  * A batch has two steps. All groups of the topic say of which keys they have a newer value. The
  * other values then go to the queues that their keys hash to. A repeat stores nothing, so the
- * progress is not saved. */
+ * progress is not saved.
+ *
+ * The target checks again as it appends (MV6). Store times decide which value is newer. If they are
+ * less than 5 s apart (60 s for two plain sends from one machine), born times decide. Both requests
+ * carry the source's `timestamp`, and born times also decide where the present difference of the
+ * clocks could change the result.
+ */
 #include "broker/resize/move/key_index.h"
 #include "broker/resize/move/mover.h"
 #include "broker/resize/move/read.h"
