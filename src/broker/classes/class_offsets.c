@@ -159,7 +159,9 @@ void class_set_start_offsets(struct subscription_class *class, bool pulls_retrie
     map_done(&topics);
 }
 
-/* Returns whether a consumer of the class would start the queue at 0 now, whatever its setting. */
+/* Returns whether a consumer of the class would start the queue at 0 now, whatever its setting.
+ * Otherwise a class that pulls chooses its own start. Until it commits there or pulls as a push
+ * consumer, it adds no lag, and a new class starts at the other classes' offsets. */
 static bool would_start_at_zero(const struct subscription_class *class, struct slice topic,
                                 int32_t queue_id)
 {

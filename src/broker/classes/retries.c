@@ -172,6 +172,7 @@ bool classes_gets_retry(const struct subscription_class *class, struct slice pro
     if (!mark.n && named && matches_retry(named, properties)) return named == class;
     /* A message that was sent straight to the retry topic has no topic to match. */
     if (!properties_get(properties, SLICE("RETRY_TOPIC")).n) return named == class;
+    /* Without an owner or a successor, every class that subscribes to it gets it. */
     if (matches_retry(class, properties)) return true;
     /* It has become due after its class was dropped. */
     return mark.n && heir_is_enabled(group) && !any_class_matches(group, properties) &&

@@ -62,7 +62,9 @@ static int64_t advance_offset(struct translation *t, struct target_queue *queue,
     int64_t committed = offsets_query(b->offsets, row->topic, row->group, queue->id);
     int64_t max = store_max_offset(b->store, row->topic, queue->id);
     int64_t current = committed > min ? committed : min;
-    /* Another mirror's copies are not always taken to the source, so they leave no echo. */
+    /* The offset also passes a message that was produced here, once the group has consumed its
+     * copy in the other cluster. Another mirror's copies are not always taken to the source, so
+     * they leave no such echo. */
     bool trusts_echoes = mirror->owner->all.count == 1;
     int64_t offset = target_queue_translate(queue, current, trusts_echoes, consumed_at, t);
     if (offset > max) offset = max;

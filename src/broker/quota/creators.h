@@ -32,7 +32,8 @@ void creators_set(struct broker *b, enum created_type type, struct slice name, s
 void creators_refresh(struct broker *b, enum created_type type, struct slice name);
 /* Call it when a topic was created or changed, even before the features are open. */
 void creators_topic_changed(struct broker *b, struct slice name);
-/* Runs `waiter` when the changes so far are durable, perhaps at once. */
+/* Runs `waiter` when the changes so far are durable, perhaps at once. Automatic creations do not
+ * wait for that, so a single broker that crashes may forget the creators of the last ones. */
 void creators_when_saved(struct broker *b, struct saver_waiter *waiter);
 
 #endif
