@@ -228,6 +228,7 @@ static err_t open_broker(struct shard *shard)
         .first_registration_done = on_first_registration,
         .address_changed = on_address_changed,
         .events_ctx = shard,
+        .shard_index = index,
         .seed = random_seed(),
         .mono_us = process_mono_us,
         .recovery_progress = recovery_status_report,

@@ -68,6 +68,7 @@ struct broker_options {
     /* Runs before a changed address ("host:port") is registered. May be NULL. */
     void (*address_changed)(void *ctx, const char *address);
     void *events_ctx;
+    size_t shard_index;       /* among the brokers of the process */
     uint64_t seed;            /* for choosing queues */
     int64_t (*mono_us)(void); /* a clock, for how long syncs take; NULL: that is not told */
     /* Called while the store in the directory `root` is recovered, with bytes. May be NULL. */

@@ -42,10 +42,11 @@ room(failover
     retirement.c
     repair.c
     slow_replicas.c
+    spread.c
     status.c
     stream_status.c
     transfer.c
   TESTS controller/records_test.c controller/sync_set_test.c detector_test.c in_sync_set_test.c
-    record_test.c
+    record_test.c spread_test.c
   USES broker replication etcd definitions
   TEST_LIBS sim_disk)

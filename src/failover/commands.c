@@ -91,7 +91,7 @@ static err_t check_election(struct failover *node, int64_t id)
 static err_t begin_transfer(struct failover *node, int64_t id)
 {
     err_t e = fitness_check_successor(node, id);
-    return e ? e : transfer_begin(node, id);
+    return e ? e : transfer_begin(node, id, TRANSFER_FOR_OPERATOR);
 }
 
 static err_t begin(struct failover *node, enum command_kind kind, int64_t id)

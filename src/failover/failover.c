@@ -175,7 +175,7 @@ void failover_stop(struct failover *node, void (*done)(void *ctx), void *ctx)
     node->stop.done = done;
     node->stop.ctx = ctx;
     if (node->broker && node->leader.transfer.stage == TRANSFER_NONE) {
-        err_t e = transfer_begin(node, -1);
+        err_t e = transfer_begin(node, -1, TRANSFER_ROUTINE);
         if (e) {
             log_info("failover.no_handover why=\"%s\"", err_text(e));
             node->stop.saving = true;

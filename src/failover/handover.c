@@ -2,6 +2,7 @@
 #include "failover/node.h"
 
 #include "base/log.h"
+#include "failover/spread.h"
 
 #include <inttypes.h>
 
@@ -34,7 +35,7 @@ static void hand_over(struct failover *node, struct handover_reason *reason, int
                       const char *why)
 {
     reason->since_ms = node_now(node);
-    err_t e = transfer_begin(node, -1);
+    err_t e = transfer_begin(node, -1, TRANSFER_FOR_FAULT);
     if (e) {
         err_drop(e, "it is tried again while the reason lasts");
         return;
@@ -43,6 +44,50 @@ static void hand_over(struct failover *node, struct handover_reason *reason, int
     reason->paused_until_ms = node_now(node) + pause_ms;
     log_warn("failover.handing_over to=%" PRId64 " why=\"%s\"", node->leader.transfer.target_id,
              why);
+}
+
+static enum spread_verdict judge_preferred(struct failover *node, const struct group_member *member)
+{
+    struct in_sync_set *set = in_sync_now(node);
+    const struct peer *peer = in_sync_set_find(set, member->id);
+    struct spread_facts facts = {
+        .is_leader = member->id == node->id,
+        .declines = member->declines,
+        .lacks_tier = member->lacks.tier,
+        .silence_ms = node->silence_ms,
+        .handovers = node->spreads.count,
+    };
+    if (!peer) return spread_decide(&facts);
+    int64_t since_ms = node->leader.preferred.fit_since_ms;
+    facts.fit_ms = node_now(node) - (peer->changed_ms > since_ms ? peer->changed_ms : since_ms);
+    facts.is_healthy = in_sync_set_is_healthy(set, peer);
+    facts.is_slow = peer->pace.is_slow;
+    facts.is_registered = peer->is_registered;
+    facts.etcd_ms = peer->etcd_ms;
+    return spread_decide(&facts);
+}
+
+static void spread_leaders(struct failover *node)
+{
+    const struct group_member *member =
+        spread_preferred(&node->view.record, node->options.shard_index);
+    int64_t now_ms = node_now(node);
+    if (now_ms - node->spreads.last_ms > SPREAD_FORGET_MS) node->spreads.count = 0;
+    if (member->id != node->leader.preferred.id) node->leader.preferred.fit_since_ms = now_ms;
+    node->leader.preferred.id = member->id;
+    enum spread_verdict verdict = judge_preferred(node, member);
+    if (verdict != SPREAD_WAIT) node->leader.preferred.fit_since_ms = now_ms;
+    if (verdict != SPREAD_HAND_OVER) return;
+    err_t e = transfer_begin(node, member->id, TRANSFER_ROUTINE);
+    if (e) {
+        err_drop(e, "it is tried again after the same wait");
+        return;
+    }
+    node->spreads.count++;
+    node->spreads.last_ms = now_ms;
+    log_info("failover.spreading to=%" PRId64 " address=%s text=\"this shard prefers that replica, "
+             "so that the shards' leaders are on different hosts\"",
+             member->id, member->address);
 }
 
 void handover_step(struct failover *node)
@@ -69,6 +114,8 @@ void handover_step(struct failover *node)
                   set->has_slow_link
                       ? "the network of this leader is much slower than its followers'"
                       : "this leader stores the log much more slowly than its followers");
+    } else if (node->cfg->broker.shards > 1) {
+        spread_leaders(node);
     }
     bandwidth_probe_ask(node, set->has_slow_link && is_slow && !is_paused(node, &node->slow));
 }

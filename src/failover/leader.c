@@ -116,6 +116,7 @@ void leader_begin(struct failover *node)
     log_info(
         "failover.elected id=%" PRId64 " epoch=%d in_sync=%s log_offset=%" PRId64 " unclean=%s",
         node->id, record->epoch, group_format_set(record, set), start, unclean ? "true" : "false");
+    node->declines_until_ms = 0;
     node->elections++;
     node->unclean_elections += unclean;
     node->role = (struct broker_role){.kind = BROKER_LEADER, .epoch = record->epoch};
@@ -246,7 +247,7 @@ void leader_step(struct failover *node)
             return;
         }
         leader->writable_ms = leader->disk.progress_ms = node_now(node);
-        err_drop(transfer_begin(node, -1), "no other replica can lead either");
+        err_drop(transfer_begin(node, -1, TRANSFER_FOR_FAULT), "no other replica can lead either");
     } else if (node->stop.stage) {
         step_down(node, "the process is stopping");
     } else if (store_log_visible(node->store) >= leader->set.epoch_start &&

@@ -99,6 +99,7 @@ struct group_member *membership_enter(struct failover *node, struct group_record
     snprintf(self->ha_address, sizeof self->ha_address, "%s", node->ha_address);
     snprintf(self->zone, sizeof self->zone, "%s", own_zone(node));
     self->lacks = node->lacks;
+    self->declines = node_declines(node);
     return self;
 }
 
@@ -180,7 +181,8 @@ void membership_correct_entry(struct failover *node)
     const struct group_member *self = node_self(node);
     if (!is_here(node, self)) return;
     bool has_lacks = self->lacks.tier == node->lacks.tier && self->lacks.space == node->lacks.space;
-    if (has_lacks && !strcmp(self->zone, own_zone(node))) return;
+    if (has_lacks && self->declines == node_declines(node) && !strcmp(self->zone, own_zone(node)))
+        return;
     if (may_swap(node) && node_now(node) - node->view.answered_ms >= CORRECTION_MS)
         join_group(node);
 }

@@ -138,8 +138,12 @@ struct leader {
         int64_t target_id;
         int64_t began_ms;
         bool saved;
-        bool is_disk_stalled; /* Nothing can be confirmed, so waiting for that is useless. */
+        bool is_disk_stalled;      /* Nothing can be confirmed, so waiting for that is useless. */
+        int64_t declines_until_ms; /* The node's, once the target is named. */
     } transfer;
+    struct {
+        int64_t id, fit_since_ms; /* of the replica that this shard prefers */
+    } preferred;
 };
 
 struct handover_reason {
@@ -209,6 +213,11 @@ struct failover {
     struct candidate candidate;
     struct leader leader;
     struct handover_reason slow, unregistered, without_tier;
+    struct {
+        int32_t count;
+        int64_t last_ms;
+    } spreads;                 /* This replica's attempts to hand over to the preferred one. */
+    int64_t declines_until_ms; /* Until then, it wants no leadership for spreading (F18). */
     struct member_lacks lacks;
     struct bandwidth_probe bandwidth;
     struct command command;
@@ -228,6 +237,11 @@ struct failover {
 static inline int64_t node_now(const struct failover *node)
 {
     return tasks_mono_ms(node->tasks);
+}
+
+static inline bool node_declines(const struct failover *node)
+{
+    return node->cfg->broker.shards > 1 && node_now(node) < node->declines_until_ms;
 }
 
 /* --- failover.c --- */
@@ -334,7 +348,8 @@ err_t membership_forget(struct failover *node) MUST_CHECK;
 /* In any phase: tells a copy of this store that this replica runs. */
 void membership_answer_probe(struct failover *node);
 
-/* Records this replica's zone, and what it lacks. An older replica drops both when it swaps. */
+/* Records this replica's zone, what it lacks, and whether it declines to lead. An older replica
+ * drops these when it swaps. */
 void membership_correct_entry(struct failover *node);
 
 /* --- fitness.c --- */
@@ -468,13 +483,16 @@ int64_t bandwidth_probe_delay_ms(struct failover *node);
 /* --- handover.c --- */
 
 /* While leading: begins a transfer if this replica has long been slow, unable to register, or
- * without the tier. */
+ * without the tier, or if its shard prefers another replica. */
 void handover_step(struct failover *node);
 
 /* --- transfer.c --- */
 
+/* The cause decides for how long this replica then declines to lead (F18). */
+enum transfer_cause { TRANSFER_ROUTINE, TRANSFER_FOR_FAULT, TRANSFER_FOR_OPERATOR };
+
 /* Begins to hand the leadership to a replica, or to the best one if `id` is -1. Errors: REFUSED. */
-err_t transfer_begin(struct failover *node, int64_t id) MUST_CHECK;
+err_t transfer_begin(struct failover *node, int64_t id, enum transfer_cause cause) MUST_CHECK;
 
 void transfer_step(struct failover *node);
 

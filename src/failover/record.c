@@ -12,7 +12,7 @@ enum { RECORD_FORMAT = 1, COUNTER_MAX = INT32_MAX - 1 };
 struct member_json {
     int64_t id;
     struct slice token, address, ha_address, zone;
-    bool in_sync, removed, was_in_sync, is_restored, lacks_tier, lacks_space;
+    bool in_sync, removed, was_in_sync, is_restored, lacks_tier, lacks_space, declines;
     int32_t probe;
     const struct log_position *offer;
 };
@@ -51,6 +51,7 @@ static const struct bean_field member_rows[] = {
     ROW(member_json, zone, "zone", text, NULL),
     ROW(member_json, lacks_tier, "lacksTier", bool, NULL),
     ROW(member_json, lacks_space, "lacksSpace", bool, NULL),
+    {"declines", offsetof(struct member_json, declines), &bean_bool, NULL, true},
 };
 static const struct bean member_bean = BEAN(struct member_json, member_rows, NULL);
 
@@ -89,6 +90,7 @@ void group_record_encode(const struct group_record *record, struct buf *out)
             .is_restored = member->is_restored && !member->in_sync,
             .lacks_tier = member->lacks.tier,
             .lacks_space = member->lacks.space,
+            .declines = member->declines,
             .probe = member->probe,
             .offer = member->offer.is_set ? &member->offer : NULL,
         };
@@ -154,6 +156,7 @@ static bool take_member(const struct member_json *json, struct group_record *rec
     member.was_in_sync = json->was_in_sync;
     member.is_restored = json->is_restored;
     member.lacks = (struct member_lacks){json->lacks_tier, json->lacks_space};
+    member.declines = json->declines;
     member.probe = json->probe;
     if (member.probe < 0 || member.probe >= COUNTER_MAX) return false;
     if (!take_position(json->offer, &member.offer)) return false;

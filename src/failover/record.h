@@ -44,6 +44,7 @@ struct group_member {
     bool is_restored; /* It has joined with a copy of the group's log, and is not in sync yet. */
     int32_t probe;    /* Odd while a store with this token waits at another address (F14). */
     struct member_lacks lacks;
+    bool declines; /* It has given the leadership up, and a shard must not return it (F18). */
     struct log_position offer; /* Its log, while it cannot be elected and has no leader (F13). */
 };
 

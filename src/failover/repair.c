@@ -312,7 +312,7 @@ static void hand_over(struct failover *node)
         node_now(node) < repair->handover_ms)
         return;
     repair->handover_ms = node_now(node) + REMINDER_MS;
-    err_drop(transfer_begin(node, -1), "the repair is tried again");
+    err_drop(transfer_begin(node, -1, TRANSFER_FOR_FAULT), "the repair is tried again");
 }
 
 void repair_step(struct failover *node)

@@ -12,7 +12,15 @@ enum { DRAIN_MS = 400, SAVE_MS = 700, CONFIRM_MS = 1000, GIVE_UP_MS = 2000 };
 /* With a stalled disk, only for the followers to receive the state. */
 enum { STALLED_SAVE_MS = 100 };
 
-err_t transfer_begin(struct failover *node, int64_t id)
+/* An operator's choice holds until the process restarts, which ends its maintenance. */
+static int64_t decline_until_ms(struct failover *node, enum transfer_cause cause)
+{
+    enum { FAULT_MS = 3600000 };
+    if (cause == TRANSFER_FOR_OPERATOR) return INT64_MAX;
+    return cause == TRANSFER_FOR_FAULT ? node_now(node) + FAULT_MS : 0;
+}
+
+err_t transfer_begin(struct failover *node, int64_t id, enum transfer_cause cause)
 {
     struct in_sync_set *set = in_sync_now(node);
     const struct peer *target = id < 0 ? in_sync_set_successor(set) : in_sync_set_find(set, id);
@@ -36,6 +44,7 @@ err_t transfer_begin(struct failover *node, int64_t id)
     node->leader.transfer.target_id = target->id;
     node->leader.transfer.began_ms = node_now(node);
     node->leader.transfer.is_disk_stalled = node->leader.disk.is_stalled;
+    node->leader.transfer.declines_until_ms = decline_until_ms(node, cause);
     replica_front_hold(node->front);
     broker_end_waits(node->broker);
     node_wake(node);
@@ -67,6 +76,8 @@ static void name_target(struct failover *node)
     struct group_record draft = node->view.record;
     int32_t others = in_sync_set_count_healthy(in_sync_now(node));
     bool leaves = others >= 2 && others >= node->min_in_sync;
+    node->declines_until_ms = node->leader.transfer.declines_until_ms;
+    group_member_by_id(&draft, node->id)->declines = node_declines(node);
     group_elect(&draft, node->leader.transfer.target_id, leaves);
     record_view_swap(node, &draft);
 }

@@ -17,8 +17,8 @@ target_link_options(failover_world INTERFACE
   -Wl,--wrap=store_truncate,--wrap=random_seed,--wrap=machine_memory_bytes)
 
 room_test(failover_flow_test SOURCES scenario.c demotion_flow.c hazards_flow.c failures_flow.c
-  operations_flow.c repair_flow.c restore_flow.c settings_flow.c slow_flow.c trouble_flow.c
-  USES failover_world fake_object_store)
+  operations_flow.c repair_flow.c restore_flow.c settings_flow.c slow_flow.c spread_flow.c
+  trouble_flow.c USES failover_world fake_object_store)
 
 add_library(group_proxy STATIC group_proxy.c)
 target_link_libraries(group_proxy PUBLIC failover_world proxy grpc)

@@ -1,12 +1,14 @@
 /* failover.c: the preset "failover". One group meets a dense series of faults, while its clients
  * and a monitor check each queue offset and each copy of the log (../ledger.h). */
 #include "codec/stored/record.h"
+#include "failover/spread.h"
 #include "sim/failover_world.h"
 #include "sim/model/model.h"
 
 enum {
     FAULTS_MS = 12000,
     SEND_PAUSE_MS = 400,
+    SILENCE_MS = 1200, /* replicaSilenceMillis */
     BURST_MAX = 4,
     BURST_LEAD_MS = 6, /* A fault follows a burst of sends by up to this time. */
 };
@@ -180,6 +182,23 @@ static void run_faults(struct model *m)
     m->is_ending = true;
 }
 
+/* The simulated group is shard 0, which prefers the first host. */
+static bool has_shards(const struct model *m)
+{
+    return sim_tune(m->sim)->seed % 5 == 4;
+}
+
+/* Leaves the leadership elsewhere, so that its return falls into the time of the faults. */
+static void await_spreading(struct model *m)
+{
+    struct world *w = world_of(m);
+    host_kill(&w->group->hosts[0], SILENCE_MS * 3);
+    sim_run_for(m->sim, SILENCE_MS * 3);
+    world_wait_whole(w);
+    sim_run_for(m->sim, SPREAD_SETTLE_SILENCES * SILENCE_MS - draw(m, 0, 3000));
+    model_count(m, "spreadings due", replica_group_leader(w->group) != &w->group->hosts[0]);
+}
+
 static void create_world(struct model *m)
 {
     struct replica_group_options *options = &m->group_options[0];
@@ -192,6 +211,7 @@ static void create_world(struct model *m)
         model_set(m, "queueJournalThreshold=1");
         model_set(m, "flushConsumeQueueThoroughInterval=5000");
     }
+    if (has_shards(m)) model_set(m, "shards=3");
     if (one_in(m, 2)) sim_tune(m->sim)->window_max_bytes = 8192;
     world_init(world_of(m), m->ledger, options, min_copies);
     m->groups[0] = world_of(m)->group;
@@ -204,6 +224,7 @@ static void run(struct model *m)
     struct world *w = world_of(m);
     create_world(m);
     world_start(w);
+    if (!ledger_violation(m->ledger) && has_shards(m)) await_spreading(m);
     if (!ledger_violation(m->ledger)) run_faults(m);
     if (!ledger_violation(m->ledger)) world_verify(w);
     model_count(m, "sends acknowledged", m->ledger->acknowledged);
@@ -231,7 +252,8 @@ const struct workload failover_workload = {
     .state_bytes = sizeof(struct failover_run),
     .faults = faults,
     .bugs = bugs,
-    .events = NAMES("sends acknowledged", "epochs", "truncations", "truncations interrupted"),
+    .events = NAMES("sends acknowledged", "epochs", "truncations", "truncations interrupted",
+                    "spreadings due"),
 };
 
 const struct preset failover_preset = {
