@@ -1,5 +1,6 @@
 #include "app/inspect.h"
 
+#include "net/loop_meter.h"
 #include "os/file.h"
 #include "os/process.h"
 #include "os/process_use.h"
@@ -42,9 +43,19 @@ static void check_certificate_file(struct host_facts *facts)
     free(path);
 }
 
+static void inspect_loops(const struct inspector *in, struct host_facts *out)
+{
+    out->loop_window_s = LOOP_METER_WINDOW_S;
+    out->broker_loop_percent = loop_meters_busy_percent(in->loop);
+    if (!in->is_first_shard) return;
+    out->connection_loop_percent = loop_meters_busy_percent("connections");
+    out->proxy_loop_percent = loop_meters_busy_percent("proxy");
+}
+
 void inspect_host(void *inspector, struct host_facts *out)
 {
     struct inspector *in = inspector;
+    inspect_loops(in, out);
     out->is_partial = atomic_exchange(&in->busy, true);
     if (out->is_partial) return;
     err_drop(fs_list(fs_real(), "/proc/self/fd", count_entry, &out->files), "it stays unknown");

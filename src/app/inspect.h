@@ -10,6 +10,8 @@
 /* Filled before the broker's loop runs. */
 struct inspector {
     char store[PATH_MAX];
+    char loop[256];      /* The name of the broker's loop. */
+    bool is_first_shard; /* It reports the loops that all shards share. */
     atomic_bool busy;
 };
 

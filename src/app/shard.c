@@ -268,6 +268,8 @@ err_t shard_open(struct shard *shard, const struct shard_options *options)
     name_shard(shard);
     if (is_set(c->broker.namesrv_addr)) shard->namesrv_addr = must_strdup(c->broker.namesrv_addr);
     snprintf(shard->inspector.store, sizeof shard->inspector.store, "%s", c->store.root);
+    snprintf(shard->inspector.loop, sizeof shard->inspector.loop, "%s", shard->label);
+    shard->inspector.is_first_shard = !options->index;
     log_tag_thread(shard->log_tag);
     err_t e = real_loop_new(&shard->loop);
     if (!e) real_loop_measure(shard->loop, shard->label);

@@ -6,7 +6,13 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-enum { NS_PER_US = 1000 };
+enum { NS_PER_US = 1000, PERIODS = 6 };
+static const int64_t period_ns = LOOP_METER_WINDOW_S * INT64_C(1000000000) / PERIODS;
+
+/* The busy time of the iterations that ended in one period of the monotonic clock. */
+struct period {
+    _Atomic int64_t number, busy_ns;
+};
 
 /* Only the loop writes. A reader may see an iteration in the sum and not yet in its bucket. */
 struct durations {
@@ -23,6 +29,7 @@ struct loop_meter {
     int64_t cpu_clock_ns; /* Its last reading. */
     int64_t busy_ns;      /* Since that reading. */
     struct durations delay, cpu;
+    struct period periods[PERIODS + 1]; /* The window, and the period that has not ended. */
 };
 
 static bool is_enabled;
@@ -57,7 +64,7 @@ void loop_meters_enable(void)
 
 void loop_meter_begin(struct loop_meter *meter)
 {
-    if (!meter || !is_enabled || meter->is_busy) return;
+    if (!meter || meter->is_busy) return;
     meter->is_busy = true;
     meter->began_ns = meter->read_clock(CLOCK_MONOTONIC);
 }
@@ -87,11 +94,51 @@ static int64_t bound_cpu_ns(struct loop_meter *meter, int64_t duration_ns)
     return used_ns < duration_ns ? used_ns : duration_ns;
 }
 
+static void add_to_period(struct loop_meter *meter, int64_t now_ns, int64_t duration_ns)
+{
+    int64_t number = now_ns / period_ns;
+    struct period *period = &meter->periods[number % (PERIODS + 1)];
+    if (period->number != number) {
+        period->busy_ns = 0;
+        period->number = number;
+    }
+    add(&period->busy_ns, duration_ns);
+}
+
+static int64_t busy_percent(const struct loop_meter *meter)
+{
+    int64_t current = meter->read_clock(CLOCK_MONOTONIC) / period_ns, busy_ns = 0;
+    for (size_t i = 0; i <= PERIODS; i++) {
+        int64_t age = current - meter->periods[i].number;
+        if (age >= 1 && age <= PERIODS) busy_ns += meter->periods[i].busy_ns;
+    }
+    int64_t percent = 100 * busy_ns / (PERIODS * period_ns);
+    return percent < 100 ? percent : 100; /* An iteration may have begun before the window. */
+}
+
+int64_t loop_meters_busy_percent(const char *name)
+{
+    int64_t most = 0;
+    size_t length = strlen(name);
+    pthread_mutex_lock(&meters_lock);
+    LIST_EACH(&meters, node) {
+        const struct loop_meter *meter = LIST_OWNER(node, struct loop_meter, node);
+        if (strncmp(meter->name, name, length) != 0) continue;
+        if (meter->name[length] && meter->name[length] != ' ') continue;
+        int64_t percent = busy_percent(meter);
+        if (percent > most) most = percent;
+    }
+    pthread_mutex_unlock(&meters_lock);
+    return most;
+}
+
 void loop_meter_end(struct loop_meter *meter)
 {
     if (!meter || !meter->is_busy) return;
     meter->is_busy = false;
     int64_t duration_ns = meter->read_clock(CLOCK_MONOTONIC) - meter->began_ns;
+    add_to_period(meter, meter->began_ns + duration_ns, duration_ns);
+    if (!is_enabled) return;
     observe(&meter->delay, METRIC_LOOP_DELAY, duration_ns);
     observe(&meter->cpu, METRIC_LOOP_CPU, bound_cpu_ns(meter, duration_ns));
 }
@@ -114,6 +161,7 @@ void loop_meters_put(struct metric_page *page, const struct metrics *metrics)
         metric_labels(metrics, METRIC_LOOP_DELAY, LABELS(slice_text(meter->name)), &labels);
         put_durations(page, METRIC_LOOP_DELAY, buf_slice(&labels), &meter->delay);
         put_durations(page, METRIC_LOOP_CPU, buf_slice(&labels), &meter->cpu);
+        metric_page_put(page, METRIC_LOOP_BUSY, buf_slice(&labels), busy_percent(meter));
         buf_done(&labels);
     }
     pthread_mutex_unlock(&meters_lock);

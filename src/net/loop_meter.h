@@ -11,7 +11,7 @@
 
 #include <time.h>
 
-enum { LOOP_METER_STEP_NS = 1000000 };
+enum { LOOP_METER_STEP_NS = 1000000, LOOP_METER_WINDOW_S = 30 };
 
 struct loop;
 struct loop_meter;
@@ -34,10 +34,15 @@ void loop_meter_begin(struct loop_meter *meter);
 /* Counts the iteration, if one has started. Accepts NULL. */
 void loop_meter_end(struct loop_meter *meter);
 
-/* Until this call, meters read no clock. Thread: main, before the loops run. */
+/* Returns the share of the last LOOP_METER_WINDOW_S, as of up to 5 s ago, that a loop has spent in
+ * iterations. `name` may be a first word, and then means the busiest such loop. Returns 0 without
+ * such a loop. Thread: any. */
+int64_t loop_meters_busy_percent(const char *name);
+
+/* Until this call, meters fill no histogram. Thread: main, before the loops run. */
 void loop_meters_enable(void);
 
-/* Adds the histograms of all meters, with the common labels of `metrics`. Thread: any. */
+/* Adds the metrics of all meters, with the common labels of `metrics`. Thread: any. */
 void loop_meters_put(struct metric_page *page, const struct metrics *metrics);
 
 #endif

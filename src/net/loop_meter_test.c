@@ -56,6 +56,48 @@ TEST(loop_meter, blocking_counts_as_delay_only_and_sleep_not_at_all)
     EXPECT_EQ(count_near(METRIC_LOOP_DELAY, 20000), -1);
 }
 
+/* Keeps the loop busy for a share of each 100 ms. */
+static void run_for(struct loop_meter *meter, int seconds, int64_t percent)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        loop_meter_begin(meter);
+        now_us += 1000 * percent;
+        loop_meter_end(meter);
+        now_us += 1000 * (100 - percent);
+    }
+}
+
+TEST(loop_meter, the_busy_share_covers_the_window_and_falls_while_the_loop_sleeps)
+{
+    struct loop_meter *meter = start_meter();
+    run_for(meter, 10, 90);
+    EXPECT_EQ(loop_meters_busy_percent("broker"), 30);
+    run_for(meter, 93, 90);
+    EXPECT_EQ(loop_meters_busy_percent("broker"), 90);
+    EXPECT_EQ(loop_meters_busy_percent("broke"), 0);
+    run_for(meter, 2, 90);
+    now_us += 15000000;
+    EXPECT_EQ(loop_meters_busy_percent("broker"), 45);
+    now_us += 15000000;
+    EXPECT_EQ(loop_meters_busy_percent("broker"), 0);
+    iterate(meter, 0, 100000000);
+    now_us += 5000000;
+    EXPECT_EQ(loop_meters_busy_percent("broker"), 100);
+    loop_meter_free(meter);
+}
+
+TEST(loop_meter, a_first_word_means_the_busiest_of_its_loops)
+{
+    struct loop_meter *meters[] = {start_meter(), loop_meter_new("connections 1", read_clock),
+                                   loop_meter_new("connections 10", read_clock)};
+    run_for(meters[1], 10, 30);
+    run_for(meters[2], 20, 90);
+    EXPECT_EQ(loop_meters_busy_percent("connections"), 60);
+    EXPECT_EQ(loop_meters_busy_percent("connections 1"), 10);
+    for (size_t i = 0; i < 3; i++)
+        loop_meter_free(meters[i]);
+}
+
 TEST(loop_meter, short_iterations_rarely_read_the_cpu_clock_and_add_little_to_a_long_one)
 {
     struct loop_meter *meter = start_meter();

@@ -48,6 +48,31 @@ static void check_limits(struct job *j, struct slice of, const struct host_facts
                        "a SYNC_FLUSH send that needs this broker waits this long: use a faster disk");
 }
 
+/* A loop handles more requests in each iteration as its load grows, so a lower share says little. */
+static void check_loops(struct job *j, struct slice of, const struct host_facts *f)
+{
+    enum { BUSY_LOOK_PERCENT = 90 };
+    const struct {
+        const char *check;
+        int64_t percent;
+        const char *help;
+    } loops[] = {
+        {"broker loop", f->broker_loop_percent,
+         "if the machine has idle CPUs, add shards; otherwise add CPUs or a broker group"},
+        {"connection loops", f->connection_loop_percent,
+         "if the machine has idle CPUs, raise edgeLoops; otherwise add CPUs"},
+        {"proxy loop", f->proxy_loop_percent, "spread the clients over more proxies, or raise edgeLoops"},
+    };
+    for (size_t i = 0; f->loop_window_s && i < sizeof loops / sizeof *loops; i++) {
+        bool is_limit = loops[i].percent >= BUSY_LOOK_PERCENT;
+        if (i && !is_limit) continue; /* Not every process has these loops. */
+        doctor_put(j, graded(is_limit, false), loops[i].check, of,
+                   job_text(j, "busy for %lld %% of the last %lld s%s", (long long)loops[i].percent,
+                            (long long)f->loop_window_s, is_limit ? ", which limits the rate" : ""),
+                   loops[i].help);
+    }
+}
+
 /* The broker read its clock between our question and now: only what lies outside of that is skew. */
 static void check_clock(struct job *j, struct slice of, int64_t its_ms)
 {
@@ -114,6 +139,7 @@ static void on_hosts(struct job *j)
             doctor_put(j, VERDICT_LOOK, "not checked", name_of(r), SLICE("limits and disk sync: an earlier check is still running"),
                        "run doctor again; if this stays, the store's disk hangs");
         check_limits(j, name_of(r), &f);
+        check_loops(j, name_of(r), &f);
         if (f.ignored_step_ms) report_ignored_step(j, name_of(r), f.ignored_step_ms);
         if (f.clock_ms) check_clock(j, name_of(r), f.clock_ms);
         doctor_check_certificate(j, name_of(r), f.certificate_end_ms, f.certificate_path);

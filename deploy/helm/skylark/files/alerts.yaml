@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks memory for {{ $labels.use }}."
           runbook: docs/operate/alerts.md#skylarkmemoryshort
+      - alert: SkylarkLoopSaturated
+        expr: skylark_event_loop_busy_percent >= 90
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The event loop {{ $labels.loop }} of {{ $labels.instance }} limits the rate."
+          runbook: docs/operate/alerts.md#skylarkloopsaturated
 
   - name: skylark-cluster
     rules:
