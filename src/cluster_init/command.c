@@ -16,6 +16,8 @@ static const char help[] =
     "      --out DIR              The cluster's directory (default: ./skylark-cluster).\n"
     "      --address NAME         A name or IPv4 address that leads to any working host,\n"
     "                             such as a balancer's. Repeatable; routes name the first.\n"
+    "      --shards N             Brokers on each host, 1 to 32 (default: 1). With one for\n"
+    "                             each host, all hosts lead. A later run can raise it.\n"
     "      --take-in HOST         Start with the data of the single server on this host.\n"
     "  -h, --help                 Print this help.\n\n"
     "The backup:\n"
@@ -77,6 +79,7 @@ static err_t take_option(struct plan_request *request, int option, const char *w
     case 'c': return take_single_word(&request->backup.ca_file, "--backup-ca");
     case 'g': return take_single_word(&request->group, "--group");
     case 'x': return take_single_word(&request->removed_group, "--remove-group");
+    case 's': return plan_parse_shards(slice_text(optarg), &request->shards);
     case 'G': request->adds_group = true; return NULL;
     case 'n': request->renew = true; return NULL;
     case 'o':
@@ -117,6 +120,7 @@ static err_t parse(struct plan_request *request, int argc, char **argv)
         {"add-group", no_argument, NULL, 'G'},
         {"group", required_argument, NULL, 'g'},
         {"remove-group", required_argument, NULL, 'x'},
+        {"shards", required_argument, NULL, 's'},
         {"renew", no_argument, NULL, 'n'},
         {0},
     };

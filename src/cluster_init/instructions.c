@@ -72,11 +72,26 @@ static void print_group_change(const struct plan *plan, const struct plan_reques
                "it\n"
                "with 'skylark admin broker remove'. Then erase its hosts.\n",
                request->removed_group);
+    if (request->removed_group && plan->shards > 1)
+        printf("Drain and remove its other shards too, from %s-shard1 on.\n",
+               request->removed_group);
     if (!request->adds_group) return;
     printf("\nThe broker group %s gets the cluster's users, and its topics that are not ordered.\n"
            "To spread an ordered topic over it, use 'skylark admin topic resize --brokers'.\n",
            plan_find_group(plan, request->hosts.names[0])->name);
     if (plan->source.count) puts("Run 'skylark admin cluster adopt' first, if you never have.");
+}
+
+static void print_shard_change(const struct cluster_directory *d,
+                               const struct plan_request *request)
+{
+    if (d->is_new || !request->shards) return;
+    puts("\nA new shard gets the cluster's users, and its topics that are not ordered. To spread "
+         "an\n"
+         "ordered topic over it, use 'skylark admin topic resize --brokers'. Before you lower the\n"
+         "number, drain and remove the last shards: 'skylark admin broker drain' and 'broker "
+         "remove'.");
+    if (d->plan.source.count) puts("Run 'skylark admin cluster adopt' first, if you never have.");
 }
 
 static void print_installs(const struct plan *plan, const struct plan_request *request)
@@ -103,6 +118,16 @@ static void print_installs(const struct plan *plan, const struct plan_request *r
                request->source.names[0]);
 }
 
+/* Each shard is a failover group, and the old replica's port tells which one is meant. */
+static void print_replacements(const struct plan *plan, const struct plan_request *request)
+{
+    for (int32_t shard = 0; shard < plan->shards; shard++) {
+        printf("    skylark admin replica replace %s", request->replace.names[0]);
+        if (plan->shards > 1) printf(":%d", 10911 + shard * PLAN_SHARD_PORT_STEP);
+        printf(" --with %s\n", request->add.names[0]);
+    }
+}
+
 static void print_checks(const struct cluster_directory *d, const struct plan_request *request)
 {
     const char *old = request->replace.names[0];
@@ -112,8 +137,7 @@ static void print_checks(const struct cluster_directory *d, const struct plan_re
     print_shell_word(d->path);
     puts("/" ADMIN_DIRECTORY "/profiles SKYLARK_PROFILE=admin");
     if (request->source.count) puts("    skylark admin cluster adopt");
-    if (request->replace.count)
-        printf("    skylark admin replica replace %s --with %s\n", old, request->add.names[0]);
+    if (request->replace.count) print_replacements(&d->plan, request);
     if (replaces_proxy) {
         printf("    skylark admin cluster forget %s:8081 --yes\n", old);
         printf("    skylark admin cluster forget %s:9876 --yes\n", old);
@@ -174,6 +198,11 @@ static void print_addresses(const struct plan *plan)
            plan->addresses.count ? plan->addresses.names[0] : plan->hosts.names[0]);
     puts("Open ports 2479, 2480 and 10912 between the hosts; 8080 and 8081 also to clients;\n"
          "8082, 9876, 10911 and 5557 (metrics) also to admins.");
+    int32_t last = (plan->shards - 1) * PLAN_SHARD_PORT_STEP;
+    if (last)
+        printf("The other shards have ports from %d to %d. Open those that end in 2 between the\n"
+               "hosts, and those that end in 1 or 9 also to admins.\n",
+               10909 + PLAN_SHARD_PORT_STEP, 10912 + last);
 }
 
 void instructions_print(const struct cluster_directory *directory,
@@ -181,6 +210,7 @@ void instructions_print(const struct cluster_directory *directory,
 {
     print_summary(directory);
     print_group_change(&directory->plan, request);
+    print_shard_change(directory, request);
     print_installs(&directory->plan, request);
     print_checks(directory, request);
     if (directory->is_new) print_user_example();

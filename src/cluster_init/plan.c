@@ -92,6 +92,30 @@ static err_t change_backup(struct plan *plan, const struct plan_request *request
     return e;
 }
 
+err_t plan_parse_shards(struct slice text, int32_t *out)
+{
+    int32_t shards = 0;
+    if (!slice_to_i32(text, &shards) || shards < 1 || shards > PLAN_MAX_SHARDS)
+        return err_new(ERR_USAGE, "the number of shards must be from 1 to %d", PLAN_MAX_SHARDS);
+    *out = shards;
+    return NULL;
+}
+
+static err_t change_shards(struct plan *plan, const struct plan_request *request)
+{
+    if (request->shards && request->shards != plan->shards) {
+        plan->shards = request->shards;
+        plan->revision++;
+    }
+    for (size_t i = 0; plan->shards > 1 && i < plan->group_count; i++) {
+        if (strstr(plan->groups[i].name, "-shard"))
+            return err_new(ERR_USAGE,
+                           "with shards, no broker group may have -shard in its name, as %s has",
+                           plan->groups[i].name);
+    }
+    return NULL;
+}
+
 err_t plan_create(struct plan *plan, const struct plan_request *request)
 {
     if (request->renew || request->add.count || request->adds_group || request->removed_group)
@@ -102,6 +126,10 @@ err_t plan_create(struct plan *plan, const struct plan_request *request)
     if (e) return e;
     if (request->source.count && !host_list_has(&request->hosts, request->source.names[0]))
         return err_new(ERR_USAGE, "--take-in must name one of the hosts");
+    if (request->source.count && request->shards > 1)
+        return err_new(ERR_USAGE, "--take-in starts with one shard; add --shards in a later run, "
+                                  "after 'skylark admin cluster adopt'");
+    plan->shards = request->shards ? request->shards : 1;
     plan->hosts = plan->founders = request->hosts;
     plan->source = request->source;
     plan->has_default_mode = true;
@@ -267,6 +295,7 @@ err_t plan_update(struct plan *plan, const struct plan_request *request)
     if (!e) e = check_same_hosts(plan, request);
     if (!e) e = change_hosts(plan, request);
     if (!e) e = change_addresses(plan, request);
+    if (!e) e = change_shards(plan, request);
     if (!e) e = change_backup(plan, request);
     plan->revision += request->renew;
     return e;
@@ -283,6 +312,7 @@ void plan_encode(const struct plan *plan, struct buf *out)
 {
     buf_printf(out, "# The state of `skylark cluster init`.\nrevision=%d\n", plan->revision);
     if (plan->has_default_mode) buf_put_text(out, "consistency=default\n");
+    if (plan->shards > 1) buf_printf(out, "shards=%d\n", plan->shards);
     encode_hosts("host", &plan->hosts, out);
     encode_hosts("founder", &plan->founders, out);
     encode_hosts("retired", &plan->retired, out);
@@ -332,6 +362,7 @@ static err_t decode_entry(void *ctx, struct slice key, struct slice value, int l
     if (slice_eq(key, SLICE("source"))) return host_list_add(&plan->source, value);
     if (slice_eq(key, SLICE("address"))) return host_list_add(&plan->addresses, value);
     if (slice_eq(key, SLICE("group"))) return decode_group(plan, value);
+    if (slice_eq(key, SLICE("shards"))) return plan_parse_shards(value, &plan->shards);
     if (backup_settings_decode(&plan->backup, key, value)) return NULL;
     if (slice_eq(key, SLICE("consistency")) && slice_eq(value, SLICE("default"))) {
         plan->has_default_mode = true;
@@ -346,6 +377,7 @@ static err_t decode_entry(void *ctx, struct slice key, struct slice value, int l
 
 err_t plan_decode(struct plan *plan, struct slice text, const char *path)
 {
+    plan->shards = 1;
     err_t e = config_file_read(text, CONFIG_PROPERTIES, path, decode_entry, plan);
     bool is_whole = plan->revision > 0 && plan->revision < INT32_MAX / 2 &&
                     plan->founders.count >= PLAN_MIN_HOSTS;

@@ -10,6 +10,8 @@ enum {
     PLAN_MAX_HOSTS = 7,
     PLAN_MAX_ADDED_GROUPS = 8,
     PLAN_MAX_ADDRESSES = 8,
+    PLAN_MAX_SHARDS = 32, /* as the key `shards` */
+    PLAN_SHARD_PORT_STEP = 10,
     PLAN_GROUP_NAME_BYTES = 64,
     PLAN_TOKEN_BYTES = 33,
 };
@@ -33,6 +35,7 @@ struct plan {
     struct host_list addresses; /* These lead to any host. Routes name the first. */
     char tokens[PLAN_TOKENS][PLAN_TOKEN_BYTES];
     bool has_default_mode; /* The clusters of version 0.4.0 have mode isolate, and keep it. */
+    int32_t shards;        /* of every host */
     int32_t revision;      /* With this, a host recognizes an outdated copy of its directory. */
 };
 
@@ -42,6 +45,7 @@ struct plan_request {
     struct backup_request backup;
     const char *directory;
     const char *group, *removed_group; /* Each may be NULL. */
+    int32_t shards;                    /* 0: as before */
     bool renew;
     bool adds_group; /* `hosts` are then those of the new group. */
 };
@@ -50,6 +54,9 @@ struct plan_request {
 const struct added_group *plan_find_group(const struct plan *plan, const char *host);
 /* Lists the hosts of all groups, beginning with the first group. */
 void plan_list_hosts(const struct plan *plan, struct host_list *out);
+
+/* Parses a number of shards. Errors: USAGE. */
+err_t plan_parse_shards(struct slice text, int32_t *out) MUST_CHECK;
 
 /* Fills a zeroed plan for a new cluster. Errors: USAGE, IO. */
 err_t plan_create(struct plan *plan, const struct plan_request *request) MUST_CHECK;

@@ -83,6 +83,13 @@ static void render_address_settings(const struct render_input *input, struct buf
     if (addresses->count) buf_printf(out, "remotingAccessAddr=%s\n", addresses->names[0]);
 }
 
+/* One shard needs no line, so the hosts of an earlier release see no change, and do not restart. */
+static void render_shard_settings(const struct plan *plan, struct buf *out)
+{
+    if (plan->shards > 1)
+        buf_printf(out, "shards=%d\nshardPortStep=%d\n", plan->shards, PLAN_SHARD_PORT_STEP);
+}
+
 static void render_backup_settings(const struct render_input *input, struct buf *out)
 {
     if (!backup_is_on(&input->plan->backup)) return;
@@ -104,6 +111,8 @@ static void render_name(const char **text, const struct render_input *input, str
         render_address_settings(input, out);
     else if (skip(text, "@BACKUP_SETTINGS@\n"))
         render_backup_settings(input, out);
+    else if (skip(text, "@SHARD_SETTINGS@\n"))
+        render_shard_settings(input->plan, out);
     else if (skip(text, "@REVISION@"))
         buf_put_i64_text(out, input->plan->revision);
     else

@@ -74,7 +74,7 @@ probe_all_groups() {
     probe_bucket "$work/skylark.conf"
     [ -n "$peer" ] || return 0
     for record in $(list_groups '"epoch"'); do
-        properties omit 'brokerName|brokerClusterName' < "$work/skylark.conf" > "$work/probe.conf"
+        properties omit 'brokerName|brokerClusterName|shards' < "$work/skylark.conf" > "$work/probe.conf"
         printf 'brokerClusterName=%s\nbrokerName=%s\n' "${record%/*}" "${record#*/}" >> "$work/probe.conf"
         probe_bucket "$work/probe.conf"
     done

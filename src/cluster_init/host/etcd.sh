@@ -29,8 +29,10 @@ list_groups() {
 }
 
 # etcd_has_record PATTERN ADDED_GROUP: '' stands for the first group, which a take-in gives any name.
+# Any shard stands for its group.
 etcd_has_record() {
     for record in $(list_groups "$1"); do
+        is_among "${record#*/}" "$added_groups" || record=${record%-shard[0-9]*}
         is_among "${record#*/}" "$added_groups" || record=/
         [ "${record#*/}" != "$2" ] || return 0
     done

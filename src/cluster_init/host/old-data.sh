@@ -22,7 +22,7 @@ is_used() {
 }
 
 refuse_used_store() {
-    for one in "$store" "$data"/store?* "$data/broker/store"; do
+    for one in "$store" "${store%/}"-shard* "$data"/store?* "$data/broker/store"; do
         ! is_used "$one" || fail "$one has messages or definitions, which the cluster would not have." \
             "To keep them, write a new cluster, and install that on all hosts:" \
             "    skylark cluster init $hosts --take-in $host --out NEW_DIRECTORY" \
@@ -33,7 +33,7 @@ refuse_used_store() {
 # Sets $takes_in. A host that replaces the lost source copies the data, as any other does.
 check_old_data() {
     takes_in=false
-    case $(old_value shards) in '' | 1) ;; *) fail "A server with several shards cannot join." ;; esac
+    ${is_foreign:-false} || case $(old_value shards) in '' | 1) ;; *) fail "A server with several shards cannot join." ;; esac
     ! is_ours "$store" || return 0
     if [ "$host" = "$source_host" ] && ! { [ -n "$peer" ] && has_group_settings; }; then
         is_used "$store" || fail "--take-in named this host, but $store has no data." \
@@ -56,10 +56,12 @@ check_old_data() {
     done
 }
 
-# Prints the real path of each directory that the store writes.
+log_directories() { echo "$store" && old_value storePathCommitLog | tr , '\n'; }
+
+# Prints the real path of each directory that the stores write.
 store_paths() {
-    { echo "$store" && old_value storePathCommitLog | tr , '\n'; } | while read -r one; do
-        [ -z "$one" ] || (cd / && readlink -m "$one")
+    log_directories | while read -r one; do
+        [ -z "$one" ] || { echo "$one" && shard_directories "$one"; } | (cd / && xargs -d '\n' readlink -m)
     done
     [ ! -d "$store" ] || find "$store/" -maxdepth 1 -type l -xtype d -exec readlink -f {} +
 }
@@ -133,7 +135,7 @@ settle_old_data() {
         disable_old_changes
     elif ! is_ours "$store"; then
         $set_aside || refuse_used_store
-        move_aside "$store" "$data/namesrv" "$data/proxy"
+        move_aside "$store" "${store%/}"-shard* "$data/namesrv" "$data/proxy"
         install -d -o skylark -g skylark -m 750 "$store"
     fi
     grant_store_paths
