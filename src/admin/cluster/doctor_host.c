@@ -48,10 +48,11 @@ static void check_limits(struct job *j, struct slice of, const struct host_facts
                        "a SYNC_FLUSH send that needs this broker waits this long: use a faster disk");
 }
 
-/* A loop handles more requests in each iteration as its load grows, so a lower share says little. */
+/* A lower share says little, because a loop handles more in each iteration as its load grows. And
+ * even at full load, a leader sleeps at times, while all its clients wait for a sync. */
 static void check_loops(struct job *j, struct slice of, const struct host_facts *f)
 {
-    enum { BUSY_LOOK_PERCENT = 90 };
+    enum { BUSY_LOOK_PERCENT = 80 };
     const struct {
         const char *check;
         int64_t percent;
@@ -68,7 +69,7 @@ static void check_loops(struct job *j, struct slice of, const struct host_facts 
         if (i && !is_limit) continue; /* Not every process has these loops. */
         doctor_put(j, graded(is_limit, false), loops[i].check, of,
                    job_text(j, "busy for %lld %% of the last %lld s%s", (long long)loops[i].percent,
-                            (long long)f->loop_window_s, is_limit ? ", which limits the rate" : ""),
+                            (long long)f->loop_window_s, is_limit ? ", near its limit" : ""),
                    loops[i].help);
     }
 }

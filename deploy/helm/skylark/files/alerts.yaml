@@ -45,11 +45,11 @@ groups:
           summary: "{{ $labels.instance }} lacks memory for {{ $labels.use }}."
           runbook: docs/operate/alerts.md#skylarkmemoryshort
       - alert: SkylarkLoopSaturated
-        expr: skylark_event_loop_busy_percent >= 90
+        expr: skylark_event_loop_busy_percent >= 80
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The event loop {{ $labels.loop }} of {{ $labels.instance }} limits the rate."
+          summary: "The event loop {{ $labels.loop }} of {{ $labels.instance }} is near its limit."
           runbook: docs/operate/alerts.md#skylarkloopsaturated
 
   - name: skylark-cluster
