@@ -159,7 +159,7 @@ static err_t open_next_shard(struct host *h)
     if (e) return e;
     struct shard *shard = &h->shards[h->shard_count++];
     e = shard_open(shard, &o);
-    if (!e) shard->loop->io_loops = h->io_loops;
+    if (!e) shard->loop->io_loops = loop_pool_io_loops(h->pool);
     if (!e && h->namesrv) namesrv_await_group(h->namesrv, slice_text(o.config->broker.cluster), slice_text(o.config->broker.name));
     return advise(e, h->namesrv ? "broker.listenPort" : "listenPort");
 }
@@ -223,23 +223,19 @@ static bool shares_broker_loop(const struct host *h, bool has_replica)
     return h->shard_count == 1 && process_cpus() < from_cpus && (is_raised || !has_replica);
 }
 
-/* A proxy that shares the broker's loop was asked to do without threads, or has too few processors
- * for them. Ports other than gRPC's use the loops only on request, because each message then wakes
- * two more threads. */
+/* An operator who has raised edgeThreadFromCpus wants to do without threads. */
 static err_t open_pool(struct host *h)
 {
     const struct config *c = h->proxy_config ?: h->broker_config;
     if (!c) return NULL;
-    bool has_own_loop = h->proxy_config && !(h->broker_config && process_cpus() < c->edge.thread_from_cpus);
-    err_t e = loop_pool_new(loop_pool_size_for(c->netty.edge_loops, has_own_loop ? process_cpus() : 1), &h->pool);
-    if (!e && c->netty.edge_loops) h->io_loops = loop_pool_io_loops(h->pool);
-    return e;
+    bool avoids_threads = h->proxy_config && h->broker_config && process_cpus() < c->edge.thread_from_cpus;
+    return loop_pool_new(loop_pool_size_for(c->netty.edge_loops, avoids_threads ? 1 : process_cpus()), &h->pool);
 }
 
 /* In front of what is in this process, else of the name servers that are configured. */
 static err_t start_edge(struct host *h)
 {
-    struct edge_options o = {.config = h->proxy_config, .zone = h->proxy_zone, .pool = h->pool, .io_loops = h->io_loops};
+    struct edge_options o = {.config = h->proxy_config, .zone = h->proxy_zone, .pool = h->pool};
     o.namesrv_addr = h->proxy_config->edge.namesrv_addr;
     if ((!o.namesrv_addr || !*o.namesrv_addr) && h->broker_config)
         o.namesrv_addr = h->broker_config->broker.namesrv_addr;

@@ -26,8 +26,7 @@ struct host {
     size_t shard_count; /* The shards that were opened. */
     size_t registered_count, stopped_count;
     struct edge *edge;
-    struct loop_pool *pool;    /* The connection loops; NULL if there are none. */
-    struct io_loops *io_loops; /* The same, if they serve all ports. */
+    struct loop_pool *pool; /* The connection loops; NULL if there are none. */
     struct ops *ops;
     struct start_file *start_file;       /* NULL without definitionsFile. */
     const struct config *console_config; /* NULL: no console is wanted. */

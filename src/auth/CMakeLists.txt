@@ -12,6 +12,7 @@ room(auth
     lost_rights.c
     mqtt_filter.c
     permissions.c
+    precheck.c
     rotation.c
     rules/describe.c
     rules/names.c
@@ -33,6 +34,7 @@ room(auth
     login_limit_test.c
     lost_rights_test.c
     mqtt_filter_test.c
+    precheck_test.c
     rotation_test.c
     signer_test.c
     table_test.c

@@ -38,6 +38,10 @@ void guard_use_accounts(struct guard *guard, const struct auth *accounts);
  * to the user who has logged in and lacks a right, or to 0. */
 err_t guard_admit_frame(struct guard *guard, const struct frame *frame, struct slice body,
                         const struct origin *origin, struct principal *out) MUST_CHECK;
+struct mac_key;
+/* Returns the current key of the user whom a signed frame names, or NULL. It checks nothing, and is
+ * valid until the accounts change. */
+const struct mac_key *guard_signing_key(const struct guard *guard, const struct frame *frame);
 /* Reports the response code of an admitted request, for the audit log. */
 void guard_note_outcome(struct guard *guard, const struct principal *principal, int32_t code);
 /* Reports that a connection has closed, and frees its proofs of login. Its changes that still await

@@ -9,8 +9,10 @@
 static err_t check_with_key(const struct login *login, const struct mac_key *key,
                             struct slice password)
 {
+    assert(key->id);
     if (login->is_password)
         return password_check(key, password, login->signed_text, login->signature);
+    if (login->frame && login->origin->verified_key_id == key->id) return NULL;
     if (login->frame)
         return signature_check_frame(key, login->frame, login->signed_text, login->signature);
     return signature_check_date(key, login->signed_text, login->signature);
@@ -81,6 +83,14 @@ err_t guard_log_in(struct guard *guard, struct login *login, struct principal *o
     out->user_id = login->has_old_password ? stored(account)->old_id : account->id;
     out->kind = by_certificate ? PRINCIPAL_CERTIFICATE : PRINCIPAL_SIGNATURE;
     return NULL;
+}
+
+const struct mac_key *guard_signing_key(const struct guard *guard, const struct frame *frame)
+{
+    if (!guard->accounts || !frame_get(frame, SLICE("Signature")).n) return NULL;
+    const struct account *account =
+        auth_find(guard->accounts, frame_get(frame, SLICE("AccessKey")));
+    return account ? &stored(account)->key : NULL;
 }
 
 static bool parse_source(struct slice text, struct addr *out)

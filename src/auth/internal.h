@@ -129,6 +129,8 @@ err_t signature_read_metadata(struct slice authorization, struct slice date_time
                               struct slice *out_name, struct slice *out_signature) MUST_CHECK;
 /* Checks that a name was given, and that its account, which may be NULL, can log in. */
 err_t signature_check_account(struct slice name, const struct account *account) MUST_CHECK;
+/* Compares two signatures of frames in constant time. */
+bool signature_is_same(const uint8_t *given, const char *right);
 err_t signature_check_frame(const struct mac_key *key, const struct frame *frame,
                             struct slice body, struct slice signature) MUST_CHECK;
 err_t signature_check_date(const struct mac_key *key, struct slice date_time,

@@ -5,6 +5,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <stdatomic.h>
 
 static void absorb_key(SHA_CTX *state, const uint8_t key[static SHA_CBLOCK], uint8_t pad)
 {
@@ -17,6 +18,8 @@ static void absorb_key(SHA_CTX *state, const uint8_t key[static SHA_CBLOCK], uin
 
 void mac_key_init(struct mac_key *key, struct slice secret)
 {
+    static atomic_ullong last_id;
+    key->id = ++last_id;
     uint8_t block[SHA_CBLOCK] = {0};
     if (secret.n > SHA_CBLOCK) {
         SHA1_Init(&key->inner);
@@ -98,18 +101,37 @@ static size_t signed_values(const struct frame *f, struct slice out[static FRAME
     return n;
 }
 
-HOT_PATH void mac_sign_frame(const struct mac_key *key, const struct frame *frame, struct slice body,
-                             char out[static SIGNATURE_TEXT])
+HOT_PATH static void hash_frame(const struct frame *frame, struct slice body, SHA_CTX *state)
 {
     struct slice values[FRAME_FIELDS_MAX];
-    uint8_t code[HMAC_BYTES], bytes[GATHERED_BYTES];
-    SHA_CTX state = key->inner;
+    uint8_t bytes[GATHERED_BYTES];
     size_t count = signed_values(frame, values), used = 0;
-    for (size_t i = 0; i < count; i++) used = gather(&state, bytes, used, values[i]);
-    used = gather(&state, bytes, used, body);
-    SHA1_Update(&state, bytes, used);
-    mac_end(key, &state, code);
+    for (size_t i = 0; i < count; i++) used = gather(state, bytes, used, values[i]);
+    used = gather(state, bytes, used, body);
+    SHA1_Update(state, bytes, used);
+}
+
+void mac_begin_frame(const struct mac_key *key, const struct frame *frame, SHA_CTX *out_state)
+{
+    *out_state = key->inner;
+    hash_frame(frame, SLICE(""), out_state);
+}
+
+void mac_add(SHA_CTX *state, struct slice piece) { SHA1_Update(state, piece.p, piece.n); }
+
+void mac_end_frame(const struct mac_key *key, SHA_CTX *state, char out[static SIGNATURE_TEXT])
+{
+    uint8_t code[HMAC_BYTES];
+    mac_end(key, state, code);
     EVP_EncodeBlock((uint8_t *)out, code, HMAC_BYTES);
+}
+
+void mac_sign_frame(const struct mac_key *key, const struct frame *frame, struct slice body,
+                    char out[static SIGNATURE_TEXT])
+{
+    SHA_CTX state = key->inner;
+    hash_frame(frame, body, &state);
+    mac_end_frame(key, &state, out);
 }
 
 void mac_sign_text(const struct mac_key *key, struct slice text, uint8_t out[static HMAC_BYTES])

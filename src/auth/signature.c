@@ -18,7 +18,7 @@ err_t signature_check_account(struct slice name, const struct account *account)
 }
 
 /* In two overlapping pieces, because OpenSSL compares 16 bytes at once and other sizes bytewise. */
-static bool is_same_signature(const uint8_t *given, const char *right)
+bool signature_is_same(const uint8_t *given, const char *right)
 {
     enum { PIECE = 16, LAST = SIGNATURE_TEXT - 1 - PIECE };
     _Static_assert(LAST >= 0 && LAST <= PIECE, "the pieces cover a signature");
@@ -31,7 +31,7 @@ err_t signature_check_frame(const struct mac_key *key, const struct frame *frame
     char right[SIGNATURE_TEXT];
     if (signature.n == SIGNATURE_TEXT - 1) {
         mac_sign_frame(key, frame, body, right);
-        if (is_same_signature(signature.p, right)) return NULL;
+        if (signature_is_same(signature.p, right)) return NULL;
     }
     return err_new(ERR_NO_PERMISSION, "check signature failed.");
 }

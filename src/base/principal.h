@@ -15,6 +15,7 @@ struct origin {
     uint64_t connection_id;       /* Unique in the process; 0 if there is no connection. */
     bool is_own_process;          /* A server of this process calls, and relays for no client. */
     bool is_tls;                  /* The client's own connection is encrypted. */
+    uint64_t verified_key_id;     /* Set for one request by auth/precheck.h; else 0. */
 };
 
 enum principal_kind {

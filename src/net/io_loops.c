@@ -1,5 +1,6 @@
 #include "net/io_loops.h"
 
+#include "base/stream_tap.h"
 #include "net/handover.h"
 #include "net/input_budget.h"
 #include "net/output_claim.h"
@@ -53,6 +54,7 @@ struct link {
     struct stream *socket; /* NULL if it could not be attached, and after its close. */
     struct buf writing;    /* Not empty while the socket's write waits. */
     size_t unsampled_bytes;
+    uint64_t received_bytes;
     bool is_reading, has_half_closed;
     struct input_claim input_claim;
     struct output_claim output_claim;
@@ -60,6 +62,8 @@ struct link {
     /* Constant. */
     struct io_loops *io_loops;
     bool is_client; /* Else it is a replica, whose traffic must pass when budgets are used up. */
+
+    struct stream_tap *_Atomic tap; /* The owner sets it once. */
 
     pthread_mutex_t lock; /* A leaf, held while bytes are copied. It guards the rest. */
     unsigned references;  /* Open sides, and messages in flight. */
@@ -72,6 +76,7 @@ struct link {
     bool has_ended, is_broken;
     err_t error; /* For the owner. */
     uint64_t delivered_bytes;
+    int64_t cut_off_ms;
 };
 
 struct io_loops *io_loops_new(struct loop *const *connection_loops, size_t count)
@@ -116,6 +121,7 @@ static void release(struct link *link)
     bool is_last = !--link->references;
     unlock(link);
     if (!is_last) return;
+    if (link->tap) link->tap->free(link->tap);
     buf_done(&link->output);
     err_free(link->error);
     free(link->certificate_name);
@@ -157,6 +163,9 @@ static void on_socket_data(void *ctx, uint8_t *p, size_t n)
     struct link *link = ctx;
     const char *name = link->socket->certificate_name;
     size_t limit = memory_budget_cap(UNCLAIMED_INPUT_BYTES, UNCLAIMED_PARTS_OF_BUDGET);
+    struct stream_tap *tap = link->tap;
+    if (tap) tap->see(tap, link->received_bytes, slice_of(p, n));
+    link->received_bytes += n;
     lock(link);
     if (name && !link->certificate_name) link->certificate_name = must_strdup(name);
     if (!link->owner.is_closed) {
@@ -177,9 +186,11 @@ static void on_socket_data(void *ctx, uint8_t *p, size_t n)
 static void sample_delivery(struct link *link)
 {
     uint64_t bytes = stream_delivered_bytes(link->socket);
+    int64_t cut_off_ms = stream_cut_off_ms(link->socket);
     link->unsampled_bytes = 0;
     lock(link);
     link->delivered_bytes = bytes;
+    link->cut_off_ms = cut_off_ms;
     unlock(link);
 }
 
@@ -447,6 +458,23 @@ static uint64_t count_delivered_bytes(struct stream *stream)
     return bytes;
 }
 
+static int64_t measure_cut_off_ms(struct stream *stream)
+{
+    struct link *link = link_of(stream);
+    lock(link);
+    int64_t ms = link->cut_off_ms;
+    link->wants_sample = true;
+    wake(link, &link->connection);
+    unlock(link);
+    return ms;
+}
+
+static bool set_tap(struct stream *stream, struct stream_tap *tap)
+{
+    if (tap) link_of(stream)->tap = tap;
+    return true;
+}
+
 static struct addr local_address(struct stream *stream)
 {
     return link_of(stream)->local;
@@ -480,6 +508,8 @@ static struct link *link_new(struct stream *socket, bool is_tls)
         .local = local_address,
         .half_close = half_close_link,
         .delivered_bytes = count_delivered_bytes,
+        .cut_off_ms = measure_cut_off_ms,
+        .set_tap = set_tap,
     };
     struct io_loops *io_loops = socket->loop->io_loops;
     struct link *link = must_zero(sizeof *link);

@@ -3,9 +3,9 @@
  * The owner keeps a stream on its own loop, which behaves like the socket's. The bytes cross in two
  * bounded buffers, with at most one cross-thread message in flight in each direction.
  *
- * It differs from a socket's stream in three ways. It has no send_file and no cut_off_ms. Its
- * delivered bytes are those of an earlier moment. And stream_close() drops what a full socket has
- * not taken, even after WRITE_DONE, so last words need stream_half_close().
+ * It differs from a socket's stream in three ways. It has no send_file. Its delivered bytes and
+ * cut_off_ms are those of an earlier moment. And stream_close() drops what a full socket has not
+ * taken, even after WRITE_DONE, so last words need stream_half_close().
  */
 #ifndef SKYLARK_NET_IO_LOOPS_H
 #define SKYLARK_NET_IO_LOOPS_H

@@ -1,6 +1,7 @@
 #include "net/local.h"
 
 #include "base/buf.h"
+#include "base/stream_tap.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -22,6 +23,8 @@ struct local_end {
     struct iovec *rest;
     size_t rest_count, rest_first;
     struct buf spare;
+    uint64_t written_bytes;
+    struct stream_tap *_Atomic tap;       /* for its input; the other end runs it */
 
     /* Under the pair's lock. */
     struct buf inbox;                     /* what the other end wrote */
@@ -66,6 +69,7 @@ static void pair_unref(struct local_pair *p)
     for (int i = 0; i < 2; i++) {
         buf_done(&p->end[i].inbox);
         buf_done(&p->end[i].spare);
+        if (p->end[i].tap) p->end[i].tap->free(p->end[i].tap);
     }
     pthread_mutex_destroy(&p->lock);
     free(p->certificate_name);
@@ -114,6 +118,11 @@ static enum write_result op_write(struct stream *stream, const struct iovec *par
     struct local_end *e = end_of(stream);
     assert_on_its_loop(e);
     assert(e->open && !e->later && "one write at a time");
+    struct stream_tap *tap = other(e)->tap;
+    for (size_t i = 0; i < count; i++) {
+        if (tap) tap->see(tap, e->written_bytes, slice_of(parts[i].iov_base, parts[i].iov_len));
+        e->written_bytes += parts[i].iov_len;
+    }
     struct iovec *rest = must_alloc((count ? count : 1) * sizeof *rest);
     memcpy(rest, parts, count * sizeof *rest);
     size_t first = 0;
@@ -226,7 +235,17 @@ static void op_close(struct stream *stream)
 static const struct addr here = {.ip = {127, 0, 0, 1}};
 static struct addr op_local(struct stream *stream) { (void)stream; return here; }
 
-static const struct stream_ops local_ops = {.start = op_start, .pause = op_pause, .write = op_write, .close = op_close, .local = op_local};
+/* The writer has time for a tap if connection loops do its sockets. */
+static bool op_set_tap(struct stream *stream, struct stream_tap *tap)
+{
+    struct local_end *e = end_of(stream);
+    if (!stream->loop->io_loops || other(e)->stream.loop == stream->loop) return false;
+    if (tap) e->tap = tap;
+    return true;
+}
+
+static const struct stream_ops local_ops = {.start = op_start, .pause = op_pause, .write = op_write, .close = op_close, .local = op_local,
+                                            .set_tap = op_set_tap};
 
 /* --- ports --- */
 

@@ -15,6 +15,7 @@ struct input_budget;
 struct loop;
 struct io_loops;
 struct stream_ops;
+struct stream_tap;
 
 /* One connection's bytes, both ways. Implementations of these three begin with the loop. A stream may stand on another one (net/tls). */
 struct stream {
@@ -75,6 +76,7 @@ struct stream_ops {
     uint64_t (*delivered_bytes)(struct stream *); /* May be NULL. */
     int64_t (*cut_off_ms)(struct stream *);       /* May be NULL. */
     err_t (*detach)(struct stream *, struct detached_socket *out); /* NULL unless it is a socket. */
+    bool (*set_tap)(struct stream *, struct stream_tap *tap);      /* May be NULL. */
 };
 
 struct loop_ops {
@@ -129,6 +131,13 @@ static inline void stream_pause(struct stream *s, bool paused) { s->ops->pause(s
 static inline enum write_result stream_write(struct stream *s, const struct iovec *parts, size_t count)
 {
     return s->ops->write(s, parts, count);
+}
+/* Gives the stream its one tap (base/stream_tap.h), which the caller may use until it closes the
+ * stream. Returns false, and takes nothing, unless another thread has time to run it. With a NULL
+ * tap it only asks. */
+static inline bool stream_set_tap(struct stream *s, struct stream_tap *tap)
+{
+    return s->ops->set_tap && s->ops->set_tap(s, tap);
 }
 /* Returns how many bytes the other end has received so far, also of a write in progress; 0 if the
  * stream cannot tell. It may take a system call. */

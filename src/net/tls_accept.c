@@ -123,6 +123,11 @@ static int64_t op_cut_off_ms(struct stream *stream)
     return stream_cut_off_ms(of(stream)->below);
 }
 
+static bool op_set_tap(struct stream *stream, struct stream_tap *tap)
+{
+    return stream_set_tap(of(stream)->below, tap);
+}
+
 static bool op_half_close(struct stream *s)
 {
     return stream_half_close(of(s)->below);
@@ -159,6 +164,7 @@ struct stream *tls_endpoint_accept(const struct tls_endpoint *endpoint, struct s
         .delivered_bytes = op_delivered_bytes,
         .cut_off_ms = op_cut_off_ms,
         .send_file = op_send_file,
+        .set_tap = op_set_tap,
     };
     if (!endpoint) return io_loops_can_take(below) ? io_loops_take(below, NULL, SLICE("")) : below;
     struct accept_stream *a = must_zero(sizeof *a);

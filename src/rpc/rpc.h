@@ -42,11 +42,14 @@ struct call {
     bool nested;                  /* made by call_nest() */
     bool held;                    /* it waits, or waited, for messages; who lets it wait says so */
     uint32_t generation;          /* of its connection when it came in: see call_is_abandoned() */
+    uint64_t stream_offset;       /* Of its frame; 0 if it did not come from the stream. */
     int64_t begun_ms;             /* mono_ms when it came in */
     struct principal principal;   /* Set by the service's guard; anonymous until then. */
     char *client;                 /* The client that a proxy has named, or NULL. Set by the service, freed with the call. */
     bool is_refusal_noted;        /* Its reply does not go to the service's `refused`. */
 };
+
+struct stream_tap;
 
 struct rpc_service {
     /* A request came in; the call is the handler's now. */
@@ -116,6 +119,10 @@ const struct addr *rpc_conn_remote(const struct rpc_conn *c);
 struct origin rpc_conn_origin(const struct rpc_conn *c);
 /* A trusted relay has named the client of this connection. The name, which may be NULL, is copied. */
 void rpc_conn_set_origin(struct rpc_conn *c, const struct addr *source, const char *certificate_name);
+/* See stream_set_tap(). A closed connection has no tap, and can take none. */
+bool rpc_conn_can_tap(const struct rpc_conn *c);
+void rpc_conn_set_tap(struct rpc_conn *c, struct stream_tap *tap);
+struct stream_tap *rpc_conn_tap(const struct rpc_conn *c);
 int rpc_conn_tag(const struct rpc_conn *c);
 uint64_t rpc_conn_id(const struct rpc_conn *c);            /* unique in the process, for logs and tables */
 bool rpc_conn_open(const struct rpc_conn *c);

@@ -58,6 +58,20 @@ void rpc_conn_set_data(struct rpc_conn *c, void *data) { c->data = data; }
 
 struct origin rpc_conn_origin(const struct rpc_conn *c) { return c->origin; }
 
+bool rpc_conn_can_tap(const struct rpc_conn *c)
+{
+    return c->conn && stream_set_tap((struct stream *)conn_stream(c->conn), NULL);
+}
+
+void rpc_conn_set_tap(struct rpc_conn *c, struct stream_tap *tap)
+{
+    assert(!c->tap && rpc_conn_can_tap(c));
+    stream_set_tap((struct stream *)conn_stream(c->conn), tap);
+    c->tap = tap;
+}
+
+struct stream_tap *rpc_conn_tap(const struct rpc_conn *c) { return c->conn ? c->tap : NULL; }
+
 static void keep_certificate_name(struct rpc_conn *c, const char *name)
 {
     char *copy = name ? must_strdup(name) : NULL;
@@ -358,7 +372,9 @@ static void take_request(struct rpc_conn *c, const struct frame *f)
     c->knows_go_away = f->language == LANGUAGE_JAVA && f->version > VERSION_5_3_1;
     if (f->flag & FRAME_FLAG_ACCEPTS_PARTS) c->sends_parts = true;
     c->handled = f;
-    c->hub->service.handle(c->hub->service.ctx, call_new(c, f));
+    struct call *call = call_new(c, f);
+    call->stream_offset = c->frame_offset;
+    c->hub->service.handle(c->hub->service.ctx, call);
     c->handled = NULL;
 }
 
@@ -446,6 +462,7 @@ static void on_unit(void *ctx, uint8_t *p, size_t n)
     if (!(f->flag & FRAME_FLAG_RESPONSE)) take_request(c, f);
     else if (is_part(c, f)) take_part(c, f);
     else take_reply(c, f);
+    c->frame_offset += n;
     rpc_conn_unref(c);
 }
 
@@ -603,6 +620,7 @@ void call_nest(struct call *outer, const struct rpc_request *r, void (*handle)(v
         struct nested_call *n = must_alloc(sizeof *n);
         *n = (struct nested_call){.call = *outer, .outer = outer, .done = r->done, .ctx = r->ctx};
         n->call.frame = f;
+        n->call.stream_offset = 0;
         n->call.code = f->code = r->code;
         n->call.body = f->body = r->body;
         n->call.unsent = n->call.nested = true;

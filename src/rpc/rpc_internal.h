@@ -67,6 +67,8 @@ struct rpc_conn {
     int64_t quiet_since_ms;      /* Valid while it is going away. */
     int32_t parts_opaque;        /* A relay may put replies of other servers between the parts. */
     struct buf parts;            /* The body so far of a reply in parts. */
+    uint64_t frame_offset;       /* The bytes of all frames before the one that is handled. */
+    struct stream_tap *tap;      /* The stream owns it. */
     void *data;
 };
 

@@ -11,5 +11,5 @@ room(server
     server_tls.c
     teller.c
     tls_settings.c
-  TESTS ops_test.c
+  TESTS loop_pool_test.c ops_test.c
   USES os codec net rpc grpc http telemetry proxy mqtt_gateway)

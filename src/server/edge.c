@@ -338,7 +338,7 @@ static err_t start(struct edge *e)
     if (e->options.loop) e->loop = e->options.loop;
     else error = real_loop_new(&e->loop);
     if (!error && !e->options.loop) real_loop_measure(e->loop, "proxy");
-    if (!error) e->loop->io_loops = e->options.io_loops;
+    if (!error) e->loop->io_loops = loop_pool_io_loops(e->options.pool);
     if (!error) error = start_tls(e);
     if (error) return error;
     if (e->config->metrics.exporter != METRICS_DISABLE) break_down(e);

@@ -10,7 +10,6 @@
 
 struct certificate;
 struct edge;
-struct io_loops;
 struct local_port;
 struct loop_pool;
 struct ops_source;
@@ -29,7 +28,6 @@ struct edge_options {
     struct local_port *(*broker_at)(void *ctx, struct slice address);
     void *broker_at_ctx;
     struct loop_pool *pool;           /* the connection loops, which outlive it; NULL: there are none */
-    struct io_loops *io_loops;        /* the same, if they also serve remotingListenPort */
     struct loop *loop;                /* to live on, with who has it; it runs until edge_free() was called. NULL: a loop and a thread of its own */
 };
 

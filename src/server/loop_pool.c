@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CPUS_PER_LOOP = 4, DEFAULT_EDGE_LOOPS_MAX = 4, THREAD_NAME_BYTES = 16 };
+enum { LOOPS_FROM_CPUS = 4, DEFAULT_LOOPS_MAX = 4, THREAD_NAME_BYTES = 16 };
 
 struct loop_pool {
     size_t count;
@@ -28,13 +28,14 @@ struct pool_call {
     bool is_done;
 };
 
-/* edgeLoops also counts the proxy's own loop. */
+/* edgeLoops also counts the proxy's own loop. By default, half of the processors get a connection
+ * loop, and the others are left to the broker, the proxy, the workers and the kernel. With fewer
+ * than four, a loop would only add wake-ups. Four loops do more than one broker's loop can use. */
 size_t loop_pool_size_for(int32_t edge_loops, int cpus)
 {
-    int by_cpus = cpus / CPUS_PER_LOOP;
-    if (!edge_loops)
-        edge_loops = by_cpus < DEFAULT_EDGE_LOOPS_MAX ? by_cpus : DEFAULT_EDGE_LOOPS_MAX;
-    return edge_loops > 1 ? (size_t)edge_loops - 1 : 0;
+    if (edge_loops) return (size_t)edge_loops - 1;
+    if (cpus < LOOPS_FROM_CPUS) return 0;
+    return cpus / 2 < DEFAULT_LOOPS_MAX ? (size_t)cpus / 2 : DEFAULT_LOOPS_MAX;
 }
 
 err_t loop_pool_new(size_t count, struct loop_pool **out)

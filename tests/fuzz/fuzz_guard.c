@@ -9,6 +9,8 @@
 
 #include "auth/changes.h"
 #include "auth/guard.h"
+#include "auth/mac.h"
+#include "auth/precheck.h"
 #include "auth/rules/rules.h"
 #include "base/log.h"
 #include "kit/fake_tasks.h"
@@ -69,6 +71,19 @@ static void offer_frame(struct guard *guard, struct slice bytes, bool is_signed)
     free(copy);
 }
 
+/* The bytes come in two pieces, and none of their frames is signed with this key. */
+static void offer_to_precheck(struct slice bytes, size_t cut)
+{
+    struct mac_key key;
+    struct stream_tap *tap = precheck_new();
+    mac_key_init(&key, SLICE("a secret"));
+    precheck_set_key(tap, &key);
+    tap->see(tap, 1, slice_of(bytes.p, cut));
+    tap->see(tap, 1 + cut, slice_skip(bytes, cut));
+    FUZZ_EXPECT(!precheck_take(tap, 1) && !precheck_take(tap, 1 + cut));
+    tap->free(tap);
+}
+
 static void offer_call(struct guard *guard, struct slice bytes)
 {
     struct principal principal;
@@ -96,6 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         offer_call(guard, slice_of(p + 1, n - 1));
     else
         offer_frame(guard, slice_of(p + 1, n - 1), p[0] % 3 == 1);
+    offer_to_precheck(slice_of(p + 1, n - 1), p[0] % n);
     guard_free(guard);
     FUZZ_EXPECT(!auth_close(accounts));
     fake_tasks_done(&tasks);

@@ -69,7 +69,7 @@ class LedgerCluster(Cluster):
         if role != "console":
             (metrics_port,) = skylark.free_ports(1)
             common += ["metricsExporterType=PROM", f"metricsPromExporterPort={metrics_port}"]
-            common += security.SETTINGS
+            common += [*security.SETTINGS, "tlsCertWatchIntervalMs=1000"]
         process = servers.prepare(self.binary, self.directory, role, [*common, *settings])
         if not is_sanitized(self.binary):  # Shadow memory would count against the limit.
             process.command[:0] = "prlimit", f"--data={MEMORY_BYTES}", "--core=0"

@@ -5,6 +5,7 @@ import contextlib
 import json
 import signal
 import socket
+import ssl
 import time
 import urllib.request
 
@@ -18,7 +19,7 @@ from ledger.workload import QUEUES
 BULK_QUEUES, STALLED_CONSUMERS = 64, 100
 SHORT = "kill_leader freeze_leader add_queues stall_consumers pause_clients kill_group".split()
 FULL = SHORT + "kill_follower kill_proxy kill_name_server freeze_etcd stall_former_leader".split()
-FULL += ["revoke_right", "slow_disks"]
+FULL += ["revoke_right", "slow_disks", "renew_certificate"]
 
 
 def fill_bulk_topic(cluster):
@@ -200,6 +201,22 @@ class Schedule:
         cluster.change("acl", "create", *right, "--decision", "Allow")
         self.workload.wait_for_sends()
         cluster.wait_for("a healthy probe", is_healthy)
+
+    def renew_certificate(self):
+        """Every broker and the proxy present the new one, while the clients go on."""
+        cluster, certificates = self.cluster, self.cluster.certificates
+        renewed = certificates.sign("renewed", [f"IP:{skylark.HOST}"])
+        ports = [replica.broker_port for group in GROUPS for replica in cluster.groups[group]]
+        with self.workload.full_rate():
+            for new, old in zip(renewed, certificates.server, strict=True):
+                new.replace(old)
+            expected = certificates.server[0].read_text()
+            for port in *ports, cluster.proxy.remoting_port, cluster.proxy.grpc_port:
+                cluster.wait_for(
+                    f"the new certificate on port {port}",
+                    lambda p=port: ssl.get_server_certificate((skylark.HOST, p)) == expected,
+                )
+        self.workload.wait_for_sends()
 
     def pause_clients(self):
         clients = self.workload.clients

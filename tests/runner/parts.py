@@ -168,12 +168,12 @@ def ledger(plan):
 def under_sanitizer(plan, build):
     server = plan.builds.directories[build] / "src/app/skylark"
     options = {"targets": [f"{build}:skylark"], "needs": CLIENTS}
-    for area, name in ("cluster", "shards"), ("storage", "tier"):
+    for area, name in ("cluster", "shards"), ("cluster", "edge_loops"), ("storage", "tier"):
         command = [f"tests/system/{area}/{name}", server, "--quick"]
         yield Job(f"ledger/{build}-{name}", command, **options)
     # The other cases of the ledger have no connection loops on a small machine.
-    env = {"STEPS": "kill_leader", "EDGE_LOOPS": 5}
-    options |= {"kind": Kind.ALONE, "seconds": 120, "env": env}
+    env = {"STEPS": "kill_leader freeze_leader renew_certificate stall_consumers", "EDGE_LOOPS": 5}
+    options |= {"kind": Kind.ALONE, "seconds": 180, "env": env}
     case = "everything_runs_at_once" if plan.is_night else "every_due_delivery_happens"
     yield Job(f"ledger/{build}-run", ["tests/ledger/run", server, case], **options)
 

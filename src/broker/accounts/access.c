@@ -1,5 +1,6 @@
 #include "broker/accounts/access.h"
 
+#include "auth/precheck.h"
 #include "auth/rules/rules.h"
 
 #include "broker/real_topic.h"
@@ -274,9 +275,22 @@ void access_end_revoked_waits(struct broker *b)
     if (b->guard) hold_end_waits_if(&b->hold, select_revoked, b);
 }
 
+/* Lets the thread that reads the connection check its later requests against this one's key. */
+static void share_key(struct broker *b, struct call *call)
+{
+    if (!rpc_conn_can_tap(call->conn)) return;
+    const struct mac_key *key = guard_signing_key(b->guard, call->frame);
+    if (!key) return;
+    if (!rpc_conn_tap(call->conn)) rpc_conn_set_tap(call->conn, precheck_new());
+    precheck_set_key(rpc_conn_tap(call->conn), key);
+}
+
 err_t access_admit(struct broker *b, struct call *call)
 {
     struct origin origin = rpc_conn_origin(call->conn);
+    struct stream_tap *tap = rpc_conn_tap(call->conn);
+    if (tap) origin.verified_key_id = precheck_take(tap, call->stream_offset);
     err_t e = guard_admit_frame(b->guard, call->frame, call->body, &origin, &call->principal);
+    if (!e && !origin.verified_key_id && call->principal.user_id) share_key(b, call);
     return e ? e : check_retry_name(b, call);
 }
