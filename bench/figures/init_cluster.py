@@ -7,6 +7,7 @@ certificate but for no password.
 import pathlib
 import re
 import subprocess
+from collections.abc import Sequence
 from typing import Any
 
 from bench.figures import brokers, delays
@@ -20,13 +21,14 @@ REMOTING_PORT, GRPC_PORT = 8080, 8081
 class Cluster:
     """A started cluster. The process must have a network of its own."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: Run, hosts: Sequence[str] = HOSTS, *settings: str) -> None:
+        self.hosts, self.settings = hosts, settings
         self.binary, self.directory = run.binary, brokers.new_directory(run)
         self.files = self.directory / "files"
-        output_of(run.binary, "cluster", "init", *HOSTS, "--out", self.files)
-        for host in HOSTS:
+        output_of(run.binary, "cluster", "init", *self.hosts, "--out", self.files)
+        for host in self.hosts:
             delays.ip(f"address add {host}/32 dev lo")
-        self.processes = [start(host) for start in (self.etcd, self.server) for host in HOSTS]
+        self.processes = [start(host) for start in (self.etcd, self.server) for host in self.hosts]
         for process in self.processes:
             process.start_unwatched()
         skylark.wait_for("three replicas in sync", self.is_in_sync, 90, every=0.5)
@@ -40,7 +42,7 @@ class Cluster:
     def etcd(self, host: str) -> Any:
         unit = self.read(host, "skylark-etcd.service").replace("\\\n", "")
         options = re.findall(r"^ExecStart=\S+(.*)", unit, re.MULTILINE)[0]
-        members = ",".join(f"{one}=https://{one}:2480" for one in HOSTS)
+        members = ",".join(f"{one}=https://{one}:2480" for one in self.hosts)
         env = dict(re.findall(r"^Environment=(\w+)=(.*)", unit, re.MULTILINE))
         env |= {"ETCD_INITIAL_CLUSTER": members, "ETCD_UNSUPPORTED_ARCH": "arm64"}
         command = [etcd_server.program("etcd"), *options.replace("etcd.key", "host.key").split()]
@@ -52,6 +54,7 @@ class Cluster:
         settings = re.sub(r"(?m)^etcd(User|Password)=.*\n", "", self.read(host, "skylark.conf"))
         settings += "brokerName=broker-a\n"
         settings += f'initAuthenticationUser={{"username":"cluster-admin","password":{password}}}\n'
+        settings += "".join(f"{line}\n" for line in self.settings)
         conf: pathlib.Path = self.directory / f"{host}.conf"
         conf.write_text(settings)
         command = [self.binary, "server", "-c", conf, "--data", self.directory / host]
@@ -66,7 +69,7 @@ class Cluster:
             status = self.admin("replica", "status")
         except subprocess.CalledProcessError:
             return False
-        return bool(re.search(r"allInSync +true", status)) and all(h in status for h in HOSTS)
+        return bool(re.search(r"allInSync +true", status)) and all(h in status for h in self.hosts)
 
     def follower(self) -> str:
         return str(re.findall(r"([\d.]+):\d+ +follower", self.admin("replica", "status"))[0])

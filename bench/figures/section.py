@@ -22,9 +22,9 @@ from bench.figures.run import BENCH, Run
 from kit import skylark, unit_sandbox  # type: ignore[import-not-found]
 
 # The order of the run and of the page. Sections that are not listed follow.
-ORDER = """recommended everyday async_flush openmessaging message_types production cloud backlog
-    security loop_delay peers queues grpc replication object_storage name_server definitions mqtt
-    client_library features quotas""".split()
+ORDER = """recommended cores everyday async_flush openmessaging message_types production cloud
+    backlog security loop_delay peers queues grpc replication object_storage name_server
+    definitions mqtt client_library features quotas""".split()
 TIMEOUT_S = 900
 SECCOMP_RET_ERRNO = 0x50000
 # The calls for memory and I/O that a container's default filter refuses.
