@@ -6,6 +6,7 @@
 #include "net/loop.h"
 #include "net/loop_meter.h"
 #include "net/spin.h"
+#include "net/uv_sync.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -35,6 +36,7 @@ struct uv_loop {
     int ends_left;                /* Until `next_ends` fires. */
     struct timer next_ends;
     struct spin spin;
+    struct uv_sync sync;
     struct loop_meter *meter;     /* NULL: the loop is not measured. */
     struct map names;             /* Host name -> struct known_name (uv_names.c). */
     char *gather_buffer;          /* NULL until a stream needs it for one write (uv_stream.c). */
@@ -46,7 +48,12 @@ extern const struct loop_ops uv_loop_ops;
 static inline struct uv_loop *uv_of(struct loop *l) { return (struct uv_loop *)l; }
 
 /* libuv has no hook for the end of its sleep, so each callback of the poll phase calls this first. */
-static inline void uv_note_awake(uv_loop_t *uv) { loop_meter_begin(LIST_OWNER(uv, struct uv_loop, uv)->meter); }
+static inline void uv_note_awake(uv_loop_t *uv)
+{
+    struct uv_loop *l = LIST_OWNER(uv, struct uv_loop, uv);
+    loop_meter_begin(l->meter);
+    uv_sync_note_awake(&l->sync);
+}
 
 /* The `fire` of `next_ends`. */
 void uv_report_ends(void *loop);

@@ -167,6 +167,12 @@ static void loop_work(struct tasks *t, struct work *w)
     (void)failed;
 }
 
+static bool loop_sync_file(struct tasks *t, struct sync_request *request)
+{
+    struct uv_loop *l = of_tasks(t);
+    return uv_sync_start(&l->sync, &l->uv, request);
+}
+
 /* --- mail --- */
 
 static void deliver_all(struct uv_loop *l)
@@ -217,6 +223,7 @@ static void deliver_mail(uv_async_t *handle)
 static void end_turn(struct uv_loop *l)
 {
     turn_hooks_run(&l->hooks);
+    uv_sync_submit(&l->sync, &l->loop.tasks);
     l->wall_ms = 0;
 }
 
@@ -243,6 +250,7 @@ static void on_prepare(uv_prepare_t *handle)
     heap_trim_if_due((int64_t)uv_now(&l->uv));
     loop_meter_end(l->meter);
     look_before_sleep(l);
+    uv_sync_note_poll(&l->sync);
 }
 
 static void on_check(uv_check_t *handle)
@@ -264,7 +272,7 @@ static bool loop_on_loop(struct tasks *t) { return pthread_equal(of_tasks(t)->th
 static const struct tasks_ops uv_tasks_ops = {
     .wall_ms = loop_wall_ms, .mono_ms = loop_mono_ms, .idle_us = loop_idle_us, .refresh = loop_refresh,
     .timer_start = loop_timer_start, .timer_stop = loop_timer_stop, .work = loop_work, .spread = threads_spread, .post = loop_post,
-    .on_turn_end = loop_on_turn_end, .off_turn_end = loop_off_turn_end, .on_loop = loop_on_loop,
+    .on_turn_end = loop_on_turn_end, .off_turn_end = loop_off_turn_end, .on_loop = loop_on_loop, .sync_file = loop_sync_file,
 };
 
 /* --- the loop itself --- */
@@ -374,11 +382,13 @@ void real_loop_free(struct loop *loop)
     struct uv_loop *l = uv_of(loop);
     loop_meter_free(l->meter);
     l->meter = NULL;
+    uv_sync_stop(&l->sync, &loop->tasks);
     while (atomic_load(&l->mail)) deliver_all(l);   /* letters own what they bring */
     end_turn(l);   /* connections that were closed after the last turn are freed by their hook */
     uv_names_done(loop);
     uv_walk(&l->uv, close_left_open, NULL);
     while (uv_loop_close(&l->uv) == UV_EBUSY) uv_run(&l->uv, UV_RUN_DEFAULT);
+    uv_sync_done(&l->sync);
     free(l->heap);
     free(l->gather_buffer);
     free(l->read_buffer);

@@ -1,5 +1,6 @@
 #include "base/buf.h"
 #include "base/log.h"
+#include "base/prefetch.h"
 #include "net/client_limits.h"
 #include "net/input_budget.h"
 #include "net/uv_internal.h"
@@ -21,7 +22,7 @@ enum {
     GATHER_BYTES = 512 << 10,
     GATHER_MIN_PARTS = 8,
     GATHER_MAX_MEAN_BYTES = 2048,
-    PREFETCH_PARTS = 8,
+    PREFETCH_PARTS = 4,
 };
 
 struct uv_stream_one {
@@ -215,13 +216,14 @@ static bool should_gather(const struct uv_stream_one *s, size_t count, size_t by
     return count >= GATHER_MIN_PARTS && bytes <= GATHER_BYTES && bytes <= count * GATHER_MAX_MEAN_BYTES && !s->was_full;
 }
 
+/* Whole parts are prefetched: a record is too short for the processor to get ahead of the copy. */
 static int try_write_gathered(struct uv_stream_one *s, const uv_buf_t *parts, size_t count)
 {
     struct uv_loop *loop = uv_of(s->stream.loop);
     if (!loop->gather_buffer) loop->gather_buffer = must_alloc(GATHER_BYTES);
     uv_buf_t all = {.base = loop->gather_buffer};
     for (size_t i = 0, ahead = 0; i < count; i++) {
-        for (; ahead < count && ahead <= i + PREFETCH_PARTS; ahead++) __builtin_prefetch(parts[ahead].base);
+        for (; ahead < count && ahead <= i + PREFETCH_PARTS; ahead++) prefetch_to_read(parts[ahead].base, parts[ahead].len);
         if (parts[i].len) memcpy(all.base + all.len, parts[i].base, parts[i].len);
         all.len += parts[i].len;
     }

@@ -123,9 +123,15 @@ static err_t real_read_cached(struct file *f, int64_t at, void *p, size_t n, siz
     return NULL;
 }
 
+err_t fs_real_sync_error(struct file *f, int number)
+{
+    errno = number;
+    return failed("sync", path_of(f));
+}
+
 static err_t real_sync(struct file *f)
 {
-    return fdatasync(fd_of(f)) ? failed("sync", path_of(f)) : NULL;
+    return fdatasync(fd_of(f)) ? fs_real_sync_error(f, errno) : NULL;
 }
 
 static err_t real_set_size(struct file *f, int64_t size)

@@ -76,6 +76,8 @@ struct file {
 struct fs *fs_real(void);
 /* This process may write the file, if there is one, and the folder that holds it. */
 bool fs_real_may_replace(const char *path);
+/* Returns the error that file_sync() gives for this errno. The file must be one of fs_real(). */
+err_t fs_real_sync_error(struct file *f, int number) MUST_CHECK;
 
 static inline err_t fs_open(struct fs *fs, const char *path, enum file_mode mode, struct file **out) { return fs->ops->open(fs, path, mode, out); }
 /* NULL is fine. Mappings of the file stay valid. */

@@ -10,6 +10,7 @@
 
 #include <stdint.h>
 
+struct file;
 struct tasks;
 
 /* A timer, embedded in its owner. Set `fire` and `ctx` once with timer_init(). */
@@ -29,6 +30,12 @@ struct work {
     void *impl;                     /* the implementation's */
     void (*run)(struct work *w);    /* Thread: worker */
     void (*done)(struct work *w);   /* Thread: loop */
+};
+
+/* A file_sync() that needs no worker. Its owner keeps it, and the file, until `done`. */
+struct sync_request {
+    struct file *file;
+    void (*done)(struct sync_request *request, err_t e); /* Thread: loop. Takes e. */
 };
 
 /* A letter to a loop: `deliver` is called once on the receiving loop. Embedded in its owner. */
@@ -68,6 +75,7 @@ struct tasks_ops {
     void (*timer_start)(struct tasks *, struct timer *, int64_t delay_ms);
     void (*timer_stop)(struct tasks *, struct timer *);
     void (*work)(struct tasks *, struct work *);
+    bool (*sync_file)(struct tasks *, struct sync_request *);   /* May be NULL. */
     void (*spread)(size_t count, void (*each)(void *ctx, size_t i), void *ctx);   /* NULL: one after the other */
     void (*post)(struct tasks *, struct mail *);
     void (*on_turn_end)(struct tasks *, struct turn_hook *);
@@ -104,6 +112,12 @@ static inline void timer_start(struct tasks *t, struct timer *timer, int64_t del
 static inline void timer_stop(struct tasks *t, struct timer *timer) { t->ops->timer_stop(t, timer); }
 
 static inline void tasks_work(struct tasks *t, struct work *w) { t->ops->work(t, w); }
+/* Starts the sync in this iteration, and calls `done` once, in a later one. Returns false if the loop is busy or
+ * the system cannot do that; the caller then uses a worker. */
+static inline bool tasks_sync_file(struct tasks *t, struct sync_request *request)
+{
+    return t->ops->sync_file && t->ops->sync_file(t, request);
+}
 /* Calls `each` for every i below count, at the same time where there are threads, and waits for all: only at start and end. */
 static inline void tasks_spread(struct tasks *t, size_t count, void (*each)(void *ctx, size_t i), void *ctx)
 {

@@ -134,6 +134,7 @@ room(store
     index/index_test.c
     journal/journal_test.c
     log/burst_test.c
+    log/flush_test.c
     log/log_folders_test.c
     log/scrub_test.c
     log/send_files_test.c

@@ -55,6 +55,10 @@ struct arrival {
  * that it is never later than its place. */
 struct log_sync {
     struct work work;
+    struct sync_request request; /* Takes the place of `work` under a light load. */
+    struct work mark_failure;    /* Follows a `request` that has failed. */
+    int64_t began_us;            /* Of `request`. */
+    uint64_t log_writes;         /* The log's count of writes when the last sync began or the worker ended. */
     struct mail mail;            /* a sync has ended, and the job goes on */
     const struct store *store;   /* its options alone */
     struct tasks *tasks;

@@ -1,4 +1,5 @@
 #include "kit/sim_world.h"
+#include "os/file.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -296,6 +297,34 @@ static void op_work(struct tasks *t, struct work *w)
     sim_push(s, l->process->work_delay_us + takes_us / 2, job_run, j, takes_us / 2);
 }
 
+struct sync_job {
+    struct work work;
+    struct sync_request *request;
+    err_t e;
+};
+
+static void sync_job_run(struct work *w)
+{
+    struct sync_job *j = LIST_OWNER(w, struct sync_job, work);
+    j->e = file_sync(j->request->file);
+}
+
+static void sync_job_done(struct work *w)
+{
+    struct sync_job *j = LIST_OWNER(w, struct sync_job, work);
+    j->request->done(j->request, j->e);
+    free(j);
+}
+
+static bool op_sync_file(struct tasks *t, struct sync_request *request)
+{
+    if (!loop_of_tasks(t)->process->sim->options.syncs_without_worker) return false;
+    struct sync_job *j = must_alloc(sizeof *j);
+    *j = (struct sync_job){{.run = sync_job_run, .done = sync_job_done}, request};
+    op_work(t, &j->work);
+    return true;
+}
+
 struct letter {
     struct list_node node;
     struct sim_ready ready;
@@ -339,6 +368,7 @@ const struct tasks_ops sim_tasks_ops = {
     .timer_start = op_timer_start,
     .timer_stop = op_timer_stop,
     .work = op_work,
+    .sync_file = op_sync_file,
     .post = op_post,
     .on_turn_end = op_on_turn_end,
     .off_turn_end = op_off_turn_end,

@@ -29,6 +29,7 @@ struct sim_options {
     uint32_t window_max_bytes;
     uint32_t turn_max_us;         /* a loop is busy so long after a turn; what comes meanwhile makes one turn */
     uint32_t work_max_us;         /* of a worker's job */
+    bool syncs_without_worker;    /* tasks_sync_file() accepts; the sync takes as long as a job. */
 };
 
 /* A network of good health with some jitter; nothing refused. */

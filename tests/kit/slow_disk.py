@@ -15,7 +15,8 @@ def environment(switch: pathlib.Path, delay_ms: int = DELAY_MS) -> dict[str, str
     """Returns the variables that delay a process's syncs while the file `switch` exists."""
     library = switch.with_name("slow_disk.so")
     if not library.exists():
-        run("cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_suffix(".c"))
+        source = pathlib.Path(__file__).with_suffix(".c")
+        run("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, source)
     return {
         "LD_PRELOAD": str(library),
         "ASAN_OPTIONS": f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0",

@@ -8,6 +8,7 @@
 
 enum { PATHS_MAX = 500 };   /* synced one by one */
 enum { PAGE_BYTES = 4096 };
+enum { LIGHT_WRITES_MAX = 4, LIGHT_BYTES_MAX = 32 << 10 };   /* See is_light(). */
 
 /* Whether a sync is worth it; if so *last_ms is now. */
 static bool is_due(struct store *s, struct flush_least least, int64_t waiting_bytes, int64_t *last_ms)
@@ -169,9 +170,8 @@ static void zeros_synced(struct store *s)
     store_try_writing(s);
 }
 
-static void log_synced(struct work *w)
+static void finish_log_sync(struct store *s, bool starts_next)
 {
-    struct store *s = LIST_OWNER(w, struct store, log_sync.work);
     err_t e = s->log_sync.e;
     s->log_sync.e = NULL;
     log_sync_end(&s->log_sync);
@@ -188,8 +188,50 @@ static void log_synced(struct work *w)
         return;
     }
     if (s->log.zeroed && s->log_sync.has_zeros) zeros_synced(s);
-    if (s->options.sync_flush || s->log.zeroed) flush_log(s);
+    if (starts_next || s->log.zeroed) flush_log(s);
     flush_arm(s);
+}
+
+static void log_synced(struct work *w)
+{
+    struct store *s = LIST_OWNER(w, struct store, log_sync.work);
+    s->log_sync.log_writes = s->log.writes;
+    finish_log_sync(s, s->options.sync_flush);
+}
+
+/* Thread: worker. */
+static void mark_failure(struct work *w) { resync_mark(LIST_OWNER(w, struct log_sync, mark_failure)->store); }
+
+static void failure_marked(struct work *w) { finish_log_sync(LIST_OWNER(w, struct store, log_sync.mark_failure), false); }
+
+/* The end of this iteration starts the next sync, which then also covers the sends that have just arrived. */
+static void request_done(struct sync_request *request, err_t e)
+{
+    struct store *s = LIST_OWNER(request, struct store, log_sync.request);
+    struct log_sync *l = &s->log_sync;
+    note_took(l, l->began_us);
+    l->e = e;
+    if (e) {
+        tasks_work(s->tasks, &l->mark_failure);
+        return;
+    }
+    tell_reached(l);
+    finish_log_sync(s, false);
+}
+
+/* Under a light load, waking a worker is a large part of a sync's cost. Once writes queue up for the
+ * disk, the worker is better: it starts each further sync without waiting for the loop (decision 4). */
+static bool is_light(const struct store *s, const struct log_sync *l)
+{
+    if (!s->options.sync_flush || l->folders || l->files.n != sizeof(struct mapped_file *)) return false;
+    return s->log.writes - l->log_writes <= LIGHT_WRITES_MAX && l->target - s->synced <= LIGHT_BYTES_MAX;
+}
+
+static bool sync_without_worker(struct log_sync *l)
+{
+    l->request.file = file_of(l, 0)->file;
+    l->began_us = now_us(l);
+    return tasks_sync_file(l->tasks, &l->request);
 }
 
 void flush_log(struct store *s)
@@ -203,7 +245,8 @@ void flush_log(struct store *s)
     }
     log_sync_begin(s, l);
     l->running = true;
-    tasks_work(s->tasks, &l->work);
+    if (!is_light(s, l) || !sync_without_worker(l)) tasks_work(s->tasks, &l->work);
+    l->log_writes = s->log.writes;
 }
 
 static void log_timer_fired(void *store)
@@ -450,7 +493,7 @@ void flush_init(struct store *s)
 {
     s->log_sync = (struct log_sync){
         .work = {.run = sync_log, .done = log_synced}, .mail = {.deliver = log_progressed}, .store = s, .tasks = s->tasks, .fs = s->fs,
-        .mono_us = s->options.mono_us};
+        .request = {.done = request_done}, .mark_failure = {.run = mark_failure, .done = failure_marked}, .mono_us = s->options.mono_us};
     s->queue_sync = (struct queue_sync){
         .work = {.run = sync_queues, .done = queues_synced}, .fs = s->fs, .checkpoint_path = s->checkpoint_path};
     s->log_flush_ms = s->queue_flush_ms = tasks_mono_ms(s->tasks);

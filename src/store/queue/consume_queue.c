@@ -509,9 +509,14 @@ static int64_t seen_from(const struct consume_queue *q, int64_t from)
     return from < q->seen_first ? 0 : q->seen_first + (int64_t)q->seen.n / entry_bytes(q) - from;
 }
 
+/* With get_entry(), gcc copies each entry through the stack, which stalls the processor. */
 static size_t get_entries(const struct consume_queue *q, const uint8_t *p, int64_t from, int64_t count, struct queue_entry *out)
 {
-    for (int64_t i = 0; i < count; i++) out[i] = get_entry(q, p + i * entry_bytes(q), from + i);
+    if (q->kind == QUEUE_OF_BATCHES) {
+        for (int64_t i = 0; i < count; i++) out[i] = batch_entry_get(p + i * BATCH_ENTRY_BYTES);
+    } else {
+        for (int64_t i = 0; i < count; i++) out[i] = queue_entry_get(p + i * QUEUE_ENTRY_BYTES, from + i);
+    }
     return (size_t)count;
 }
 

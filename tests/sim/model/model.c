@@ -172,6 +172,7 @@ static struct model *model_new(const struct run_options *options)
 {
     struct model *m = must_zero(sizeof *m);
     struct sim_options network = sim_options_default(options->seed);
+    network.syncs_without_worker = options->seed % 2;
     m->options = *options;
     m->arena = ARENA_EMPTY;
     m->sim = sim_new(&network);
