@@ -6,7 +6,7 @@ import statistics
 import time
 from collections.abc import Callable, Sequence
 
-from bench.figures import brokers, disk, tables, warmup
+from bench.figures import brokers, disk, kernel_threads, tables, warmup
 from bench.figures.brokers import JAVA, SKYLARK, Server
 from bench.figures.run import Run, output_of
 
@@ -21,8 +21,15 @@ def mqload(server: Server, mode: str, **options: object) -> Sample:
     """Each keyword is an option of mqload. Fails if the server answers with an error."""
     options = {"addr": server.address, "pid": ",".join(map(str, server.pids))} | options
     words = [word for name, value in options.items() for word in (f"--{name}", value)]
-    output = output_of(brokers.mqload_program(), mode, "--json", *words)
-    sample: Sample = json.loads(output.splitlines()[-1])
+    program, kernel = brokers.mqload_program(), kernel_threads.Meter()
+    output = output_of(program, mode, "--json", *words)
+    return with_kernel_threads(json.loads(output.splitlines()[-1]), kernel.cores())
+
+
+def with_kernel_threads(sample: Sample, cores: float) -> Sample:
+    """A generator counts only the server's processes. `cores` is the mean over its whole run."""
+    if sample.get(PER_CPU) and sample.get("server_cores"):
+        sample[PER_CPU] /= 1 + cores / sample["server_cores"]
     return sample
 
 
@@ -45,10 +52,13 @@ def prime(servers: Sequence[Server]) -> None:
 
 def account(server: Server, work: Callable[[], float]) -> Sample:
     """For generators that do not read the server's CPU time. `work` returns its message count."""
+    kernel = kernel_threads.Meter()
     cpu_before, start = server.cpu_seconds(), time.monotonic()
     count = work()
     cpu, seconds = server.cpu_seconds() - cpu_before, time.monotonic() - start
     sample = {PER_CPU: count / cpu, "msgs_per_s": count / seconds, "server_cores": cpu / seconds}
+    sample["kernel_cores"] = kernel.seconds() / seconds
+    with_kernel_threads(sample, sample["kernel_cores"])
     print(server.name, count, sample, flush=True)
     return sample
 

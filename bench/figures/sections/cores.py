@@ -7,7 +7,7 @@ import pathlib
 import re
 from collections.abc import Callable, Iterator
 
-from bench.figures import delays, init_cluster, loads, secured, tables
+from bench.figures import delays, init_cluster, kernel_threads, loads, secured, tables
 from bench.figures.brokers import Server
 from bench.figures.run import BENCH, Run, output_of
 from kit import etcd_server  # type: ignore[import-not-found]
@@ -73,13 +73,14 @@ def thread_times(pid: int) -> collections.Counter[str]:
 def account(site: Site, load: Load) -> loads.Sample:
     load(site)
     before = {pid: thread_times(pid) for pid in site.server.pids}
+    kernel = kernel_threads.Meter()
     sample = load(site)
     used = [thread_times(pid) - earlier for pid, earlier in before.items()]
     per_message = 1e-3 / sample["msgs"]
     return {
         "thread": max(max(threads.values(), default=0) for threads in used) * per_message,
         "process": max(threads.total() for threads in used) * per_message,
-        "all": sum(threads.total() for threads in used) * per_message,
+        "all": (sum(threads.total() for threads in used) + 1e9 * kernel.seconds()) * per_message,
         "msgs_per_s": sample["msgs_per_s"],
     }
 

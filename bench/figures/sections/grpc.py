@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator
 
-from bench.figures import brokers, disk, loads, tables
+from bench.figures import brokers, disk, kernel_threads, loads, tables
 from bench.figures.brokers import SKYLARK, Server
 from bench.figures.run import BENCH, Run, output_of
 from kit import servers, skylark  # type: ignore[import-not-found]
@@ -21,9 +21,9 @@ def grpcload(server: Server, mode: str, topic: str, **options: object) -> loads.
     address = f"{skylark.HOST}:{server.processes[0].grpc_port}"
     options |= {"addr": address, "topic": topic, "pid": server.pids[0]}
     words = [f"--{name}={value}" for name, value in options.items()]
+    kernel = kernel_threads.Meter()
     output = output_of(BENCH / "grpcload/grpcload", mode, "--json", *words)
-    sample: loads.Sample = json.loads(output.splitlines()[-1])
-    return sample
+    return loads.with_kernel_threads(json.loads(output.splitlines()[-1]), kernel.cores())
 
 
 def measure_rates(run: Run, server: Server) -> Rows:
