@@ -1,4 +1,4 @@
-"""Formats the results, and writes them into the performance page and the README."""
+"""Formats the results, and writes them into the performance page and both READMEs."""
 
 from collections.abc import Sequence
 
@@ -44,4 +44,5 @@ def short_table(results: Results) -> str:
 def write(results: Results, origin: dict[str, str]) -> None:
     where = "Measured with {build} at commit {commit}, on {machine}.".format(**origin)
     page.replace_figures(page.PAGE, f"{full_table(results)}\n\n{where}", BEGIN)
-    page.replace_figures(page.README, short_table(results), BEGIN)
+    for readme in page.README, page.README.with_name("README.zh.md"):
+        page.replace_figures(readme, short_table(results), BEGIN)
