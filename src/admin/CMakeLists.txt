@@ -306,4 +306,7 @@ endif()
 target_link_libraries(admin PRIVATE $<TARGET_NAME_IF_EXISTS:PkgConfig::YAML>)
 
 # Commands spend their time waiting for servers, and they are a large part of the program.
-target_compile_options(admin PRIVATE $<$<CONFIG:Release>:-Os>)
+# A profile fits only code that was compiled in the same way when it was written.
+if(CMAKE_BUILD_TYPE STREQUAL "Release" OR SKYLARK_PROFILE_WRITE)
+  target_compile_options(admin PRIVATE -Os)
+endif()
