@@ -51,9 +51,10 @@ enum spread_verdict spread_decide(const struct spread_facts *facts)
     if (facts->is_slow || !facts->is_registered || facts->lacks_tier) return SPREAD_UNFIT;
     /* It learns of its election from etcd. In an idle group, only this shows a slow link. */
     if (facts->etcd_ms > SPREAD_ETCD_MAX_MS) return SPREAD_UNFIT;
-    /* An earlier handover did not last. A host that keeps failing is soon never up long enough. */
-    int32_t steps =
-        facts->handovers < SPREAD_BACKOFF_STEPS ? facts->handovers : SPREAD_BACKOFF_STEPS;
+    /* A cluster's start takes one handover, and a host's return another. Further ones mean that
+     * they do not last. A host that keeps failing is then soon never up long enough. */
+    int32_t repeats = facts->handovers ? facts->handovers - 1 : 0;
+    int32_t steps = repeats < SPREAD_BACKOFF_STEPS ? repeats : SPREAD_BACKOFF_STEPS;
     int64_t wait_ms = SPREAD_SETTLE_SILENCES * facts->silence_ms << 2 * steps;
     return facts->fit_ms < wait_ms ? SPREAD_WAIT : SPREAD_HAND_OVER;
 }

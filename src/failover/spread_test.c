@@ -25,9 +25,10 @@ TEST(spread, only_a_replica_that_has_long_been_fit_gets_the_leadership)
         {{FIT, .lacks_tier = true}, 999, SPREAD_UNFIT},
         {{FIT, .etcd_ms = 250}, 1, SPREAD_HAND_OVER},
         {{FIT, .etcd_ms = 251}, 999, SPREAD_UNFIT},
-        {{FIT, .handovers = 1}, 3, SPREAD_WAIT},
-        {{FIT, .handovers = 1}, 4, SPREAD_HAND_OVER},
-        {{FIT, .handovers = 4}, 255, SPREAD_WAIT},
+        {{FIT, .handovers = 1}, 1, SPREAD_HAND_OVER},
+        {{FIT, .handovers = 2}, 3, SPREAD_WAIT},
+        {{FIT, .handovers = 2}, 4, SPREAD_HAND_OVER},
+        {{FIT, .handovers = 5}, 255, SPREAD_WAIT},
         {{FIT, .handovers = INT32_MAX}, 256, SPREAD_HAND_OVER},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -104,7 +104,7 @@ TEST(spread, a_replica_that_was_slow_only_as_the_leader_waits_for_an_hour)
     scenario_finish(&s);
 }
 
-TEST(spread, a_host_that_keeps_failing_gets_the_leadership_once_from_each_other_replica)
+TEST(spread, a_host_that_keeps_failing_gets_the_leadership_twice_from_each_other_replica)
 {
     struct scenario s = start_shard("shards=3");
     int returns = 0;
@@ -113,7 +113,7 @@ TEST(spread, a_host_that_keeps_failing_gets_the_leadership_once_from_each_other_
         sim_run_for(s.sim, 3 * MINUTE_MS);
         returns += first_host_leads(&s);
     }
-    EXPECT(returns >= 1 && returns <= 2);
+    EXPECT(returns >= 2 && returns <= 4);
     sim_run_for(s.sim, 2 * MINUTE_MS);
     EXPECT(first_host_leads(&s));
     scenario_finish(&s);
