@@ -747,6 +747,8 @@ TEST(commands, doctor_says_what_to_change_on_a_machine)
         {"{'syncMicros':25000}", "faster disk", ADMIN_FINE},
         {"{'loopWindowSeconds':30,'brokerLoopPercent':79}", "79 % of the last 30 s ", ADMIN_FINE},
         {"{'loopWindowSeconds':30,'brokerLoopPercent':80}", "add shards", ADMIN_FINE},
+        {"{'loopWindowSeconds':30,'brokerLoopPercent':80,'brokerLoopCpuPercent':40}", "add shards", ADMIN_FINE},
+        {"{'loopWindowSeconds':30,'brokerLoopPercent':80,'brokerLoopCpuPercent':39}", "waits for a CPU", ADMIN_FINE},
         {"{'loopWindowSeconds':30,'connectionLoopPercent':80}", "raise edgeLoops", ADMIN_FINE},
         {"{'loopWindowSeconds':30,'proxyLoopPercent':80}", "more proxies", ADMIN_FINE},
         {"{'clockMs':1}", "behind this machine", ADMIN_FAILED},

@@ -47,6 +47,7 @@ static void inspect_loops(const struct inspector *in, struct host_facts *out)
 {
     out->loop_window_s = LOOP_METER_WINDOW_S;
     out->broker_loop_percent = loop_meters_busy_percent(in->loop);
+    out->broker_loop_cpu_percent = loop_meters_cpu_percent(in->loop);
     if (!in->is_first_shard) return;
     out->connection_loop_percent = loop_meters_busy_percent("connections");
     out->proxy_loop_percent = loop_meters_busy_percent("proxy");

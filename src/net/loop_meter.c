@@ -12,6 +12,7 @@ static const int64_t period_ns = LOOP_METER_WINDOW_S * INT64_C(1000000000) / PER
 /* The busy time of the iterations that ended in one period of the monotonic clock. */
 struct period {
     _Atomic int64_t number, busy_ns;
+    _Atomic int64_t cpu_clock_ns; /* At its start, if the loop was mostly busy before; else 0. */
 };
 
 /* Only the loop writes. A reader may see an iteration in the sum and not yet in its bucket. */
@@ -99,6 +100,9 @@ static void add_to_period(struct loop_meter *meter, int64_t now_ns, int64_t dura
     int64_t number = now_ns / period_ns;
     struct period *period = &meter->periods[number % (PERIODS + 1)];
     if (period->number != number) {
+        const struct period *last = &meter->periods[(number + PERIODS) % (PERIODS + 1)];
+        bool was_busy = last->number == number - 1 && last->busy_ns >= period_ns / 2;
+        period->cpu_clock_ns = was_busy ? meter->read_clock(CLOCK_THREAD_CPUTIME_ID) : 0;
         period->busy_ns = 0;
         period->number = number;
     }
@@ -116,7 +120,26 @@ static int64_t busy_percent(const struct loop_meter *meter)
     return percent < 100 ? percent : 100; /* An iteration may have begun before the window. */
 }
 
-int64_t loop_meters_busy_percent(const char *name)
+/* From the first to the last reading of the CPU clock in the window. */
+static int64_t cpu_percent(const struct loop_meter *meter)
+{
+    int64_t current = meter->read_clock(CLOCK_MONOTONIC) / period_ns;
+    int64_t first = -1, first_ns = 0, percent = 0;
+    for (int64_t number = current > PERIODS ? current - PERIODS : 0; number <= current; number++) {
+        const struct period *period = &meter->periods[number % (PERIODS + 1)];
+        int64_t cpu_ns = period->cpu_clock_ns;
+        if (period->number != number || !cpu_ns) continue;
+        if (first >= 0) {
+            percent = 100 * (cpu_ns - first_ns) / ((number - first) * period_ns);
+        } else {
+            first = number;
+            first_ns = cpu_ns;
+        }
+    }
+    return percent < 100 ? percent : 100;
+}
+
+static int64_t highest_percent(const char *name, int64_t (*percent_of)(const struct loop_meter *))
 {
     int64_t most = 0;
     size_t length = strlen(name);
@@ -125,11 +148,21 @@ int64_t loop_meters_busy_percent(const char *name)
         const struct loop_meter *meter = LIST_OWNER(node, struct loop_meter, node);
         if (strncmp(meter->name, name, length) != 0) continue;
         if (meter->name[length] && meter->name[length] != ' ') continue;
-        int64_t percent = busy_percent(meter);
+        int64_t percent = percent_of(meter);
         if (percent > most) most = percent;
     }
     pthread_mutex_unlock(&meters_lock);
     return most;
+}
+
+int64_t loop_meters_busy_percent(const char *name)
+{
+    return highest_percent(name, busy_percent);
+}
+
+int64_t loop_meters_cpu_percent(const char *name)
+{
+    return highest_percent(name, cpu_percent);
 }
 
 void loop_meter_end(struct loop_meter *meter)

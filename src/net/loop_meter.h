@@ -38,6 +38,9 @@ void loop_meter_end(struct loop_meter *meter);
  * iterations. `name` may be a first word, and then means the busiest such loop. Returns 0 without
  * such a loop. Thread: any. */
 int64_t loop_meters_busy_percent(const char *name);
+/* The same for its time on a CPU, which omits waits for a CPU or the disk. Returns 0 unless the
+ * loop was mostly busy. */
+int64_t loop_meters_cpu_percent(const char *name);
 
 /* Until this call, meters fill no histogram. Thread: main, before the loops run. */
 void loop_meters_enable(void);

@@ -62,6 +62,7 @@ static void run_for(struct loop_meter *meter, int seconds, int64_t percent)
     for (int i = 0; i < 10 * seconds; i++) {
         loop_meter_begin(meter);
         now_us += 1000 * percent;
+        cpu_us += 1000 * percent / 3;
         loop_meter_end(meter);
         now_us += 1000 * (100 - percent);
     }
@@ -83,6 +84,18 @@ TEST(loop_meter, the_busy_share_covers_the_window_and_falls_while_the_loop_sleep
     iterate(meter, 0, 100000000);
     now_us += 5000000;
     EXPECT_EQ(loop_meters_busy_percent("broker"), 100);
+    loop_meter_free(meter);
+}
+
+TEST(loop_meter, a_busy_loop_tells_its_time_on_a_cpu)
+{
+    struct loop_meter *meter = start_meter();
+    run_for(meter, 60, 40);
+    EXPECT_EQ(loop_meters_cpu_percent("broker"), 0);
+    run_for(meter, 61, 90);
+    EXPECT_EQ(loop_meters_cpu_percent("broker"), 30);
+    now_us += 40000000;
+    EXPECT_EQ(loop_meters_cpu_percent("broker"), 0);
     loop_meter_free(meter);
 }
 

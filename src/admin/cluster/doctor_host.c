@@ -53,6 +53,15 @@ static void check_limits(struct job *j, struct slice of, const struct host_facts
 static void check_loops(struct job *j, struct slice of, const struct host_facts *f)
 {
     enum { BUSY_LOOK_PERCENT = 80 };
+    int64_t cpu_percent = f->broker_loop_cpu_percent;
+    /* More shards would only add to the threads that wait. */
+    if (f->broker_loop_percent >= BUSY_LOOK_PERCENT && cpu_percent && 2 * cpu_percent < f->broker_loop_percent) {
+        doctor_put(j, VERDICT_LOOK, "broker loop", of,
+                   job_text(j, "busy for %lld %% of the last %lld s, but on a CPU for only %lld %%",
+                            (long long)f->broker_loop_percent, (long long)f->loop_window_s, (long long)cpu_percent),
+                   "it waits for a CPU or the disk: add CPUs, or move other work off this machine");
+        return;
+    }
     const struct {
         const char *check;
         int64_t percent;

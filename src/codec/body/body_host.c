@@ -6,6 +6,7 @@
 static const struct bean_field rows[] = {
     ROW(authority_end_ms, "authorityEndMs"),
     {"authorityPath", offsetof(struct host_facts, authority_path), &bean_text, NULL, true},
+    ROW(broker_loop_cpu_percent, "brokerLoopCpuPercent"),
     ROW(broker_loop_percent, "brokerLoopPercent"),
     ROW(certificate_end_ms, "certificateEndMs"),
     {"certificatePath", offsetof(struct host_facts, certificate_path), &bean_text, NULL, true},

@@ -22,6 +22,7 @@ struct host_facts {
     int64_t fast_port;
     int64_t loop_window_s; /* The next three are busy shares of this time. */
     int64_t broker_loop_percent;
+    int64_t broker_loop_cpu_percent; /* Its time on a CPU; 0 if it is not busy. */
     int64_t connection_loop_percent, proxy_loop_percent; /* Only the first shard reports these. */
     bool is_partial;  /* Another inspection was still running, so limits and disk are missing. */
     bool is_follower; /* An older follower returns its leader's facts, which lack this. */
