@@ -13,8 +13,8 @@ from bench.figures.run import BENCH, Run, output_of
 from kit import etcd_server  # type: ignore[import-not-found]
 
 TITLE = "More cores"
-CONNECTION_LOOPS = {4: 2, 8: 4, 16: 4}  # The default for so many cores.
-LOOPS = int(os.environ.get("CONNECTION_LOOPS", CONNECTION_LOOPS[4]))
+CORES, HOSTS = (4, 8, 16), 3
+LOOPS = int(os.environ.get("CONNECTION_LOOPS", "2"))  # The default of a host with four cores.
 WITHOUT, WITH = "without", "with"
 BROKER_PORT, QUEUES = 10911, 8
 BURST = f"burstCacheBytes={32 << 20}"
@@ -25,10 +25,11 @@ unless stated. The figures are µs of CPU time per message, from `/proc/PID/task
 Both have `burstCacheBytes` at 32 MiB, so that the log reuses its pages after a short lead-in, as it
 does under sustained load."""
 MODEL = """\
-The ceiling is **a model**, because this machine has too few cores to show it. It is the rate at
-which the busiest thread, or all cores of the busiest host, would be fully used by one broker group.
-It assumes that the disk and the network keep up. To check it, run `bench/all BINARY cores` on a
-machine with 16 cores or more: the measured rate should then approach the ceiling."""
+The ceilings are **a model**, because this machine has too few cores to show them. With one shard,
+the limit is the busiest thread, or all cores of the leader's host. With enough shards, it is all
+cores of the three hosts; that is an upper bound, because shards share fewer syncs. Both assume that
+the disk and the network keep up. To check the first, run `bench/all BINARY cores` on a machine with
+16 cores or more: the measured rate should then approach it."""
 
 
 class Site:
@@ -160,10 +161,13 @@ def measure(run: Run) -> Iterator[str]:
         [label, found.median(WITH, "msgs_per_s"), *ceilings(found)]
         for label, found in results.items()
     ]
-    cores = [f"Ceiling: {count} cores" for count in CONNECTION_LOOPS]
+    cores = [f"{kind}: 4; 8; 16 cores a host" for kind in ("One shard", "Shards")]
     yield tables.table(["Messages a second", "Measured here", *cores], rows)
 
 
-def ceilings(found: loads.Comparison) -> list[float]:
-    thread_us, process_us = (found.median(WITH, figure) or 0 for figure in ("thread", "process"))
-    return [1e6 / max(thread_us, process_us / cores) for cores in CONNECTION_LOOPS]
+def ceilings(found: loads.Comparison) -> list[str]:
+    keys = "thread", "process", "all"
+    thread, process, servers = (found.median(WITH, key) or 0 for key in keys)
+    one_shard = [1e6 / max(thread, process / cores) for cores in CORES]
+    shards = [1e6 * HOSTS * cores / servers for cores in CORES]
+    return ["; ".join(tables.number(rate, 2) for rate in rates) for rates in (one_shard, shards)]
