@@ -122,8 +122,12 @@ bool in_sync_set_is_lagging(const struct in_sync_set *set, const struct peer *pe
 {
     int64_t since_ms =
         peer->caught_up_ms > peer->changed_ms ? peer->caught_up_ms : peer->changed_ms;
+    /* Under steady writes, that time spans two waits for its disk. The leader's pace has single
+     * ones. */
+    bool is_waiting = peer->pace.goal_offset && peer->pace.goal_ms > since_ms;
+    int64_t waiting_since_ms = is_waiting ? peer->pace.goal_ms : since_ms;
     return peer->offset < set->facts.durable && set->facts.now_ms - since_ms > lag_limit_ms(set) &&
-           pace_waits_longer(since_ms, &set->pace, set->facts.now_ms);
+           pace_waits_longer(waiting_since_ms, &set->pace, set->facts.now_ms);
 }
 
 static bool may_stay(const struct in_sync_set *set, const struct peer *peer)

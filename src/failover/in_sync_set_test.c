@@ -78,6 +78,8 @@ TEST(in_sync_set, a_follower_does_not_lag_while_the_leaders_disk_is_as_slow)
     report(2, 300);
     EXPECT_TEXT(propose(), "");
     set.facts.now_ms += SEND_TIMEOUT_MS;
+    EXPECT_TEXT(propose(), ""); /* It has waited exactly twice as long as the leader. */
+    set.facts.now_ms++;
     EXPECT_TEXT(propose(), "1,2");
 }
 

@@ -114,9 +114,16 @@ void pace_judge(struct pace *pace, const struct pace *other, int64_t now_ms)
     if (now_ms - pace->was_slow_ms >= PACE_RECOVERY_MS) pace->is_slow = false;
 }
 
+/* If all disks are slow by turns, the other's latest wait can be short by chance. So its usual
+ * worst counts too, but only up to a bound: a replica that hangs must not hold up sends for long.
+ */
 bool pace_waits_longer(int64_t since_ms, const struct pace *other, int64_t now_ms)
 {
+    enum { RECENT_WINDOWS = 10, USUAL_MAX_MS = 1000 };
+    int64_t usual_ms = usual_worst_ms(other, RECENT_WINDOWS);
+    if (usual_ms > USUAL_MAX_MS) usual_ms = USUAL_MAX_MS;
     int64_t other_ms = other->goal_offset ? now_ms - other->goal_ms : 0;
+    if (other_ms < usual_ms) other_ms = usual_ms;
     if (other->last_ended_ms > since_ms && other_ms < other->last_ms) other_ms = other->last_ms;
     return now_ms - since_ms > STAYING_FACTOR * other_ms;
 }
