@@ -83,6 +83,7 @@ room(store
     tier/ancestors.c
     tier/cluster_guard.c
     tier/copies.c
+    tier/copy_rules.c
     tier/core.c
     tier/deletion_notes.c
     tier/expiry.c
@@ -155,6 +156,7 @@ room(store
     replication/replay_test.c
     replication/replica_model_test.c
     replication/truncate_test.c
+    tier/copy_rules_test.c
     tier/expiry_test.c
     tier/group_fixture.c
     tier/lineage_test.c

@@ -1,16 +1,17 @@
-/* copies.c: decides whether a store is a copy, and gives it the manifest of one (T10). The tier has
- * no task before that, so these functions may replace its manifest.
+/* copies.c: carries out what copy_rules.c decides, and gives a copy its manifest (T10). The tier
+ * has no task before that, so these functions may replace its manifest.
  *
- * A store is a copy if its `tier-identity` is not the very file that it wrote. A copy gets the
- * manifest that a restored store would get, unless it joins the same etcd record as before, and
- * remembers which objects the original owned. While the file `copy` exists, that manifest stays
- * local. Without that file, as after `rejoin` or under release 0.3.0, a leader publishes it as a
- * new lineage that owns no older object.
+ * A copy gets the manifest that a restored store would get, and remembers which objects the
+ * original owned. While the file `copy` exists, that manifest stays local. Without that file, as
+ * after `rejoin` or under release 0.3.0, a leader publishes it as a new lineage that owns no older
+ * object.
  */
 #include "store/tier/state.h"
 
 #include "base/log.h"
+#include "store/tier/copy_rules.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 static err_t save_identity(struct tier *t)
@@ -135,7 +136,6 @@ static err_t begin_fork(struct tier *t, bool takes_over)
     return complete_fork(t);
 }
 
-/* A fork of the local manifest would skip the messages between its end and the log. */
 static bool lacks_history(const struct tier *t)
 {
     int64_t log_end = t->manifest->header.log_end;
@@ -143,24 +143,50 @@ static bool lacks_history(const struct tier *t)
            (t->origin == ORIGIN_FOLLOWER && log_end && log_end < store_log_min(t->store));
 }
 
+static struct copy_facts describe_store(const struct tier *t)
+{
+    return (struct copy_facts){
+        .has_moved = t->is_copied,
+        .was_copy = t->copy || t->identity.fork.lineage,
+        .is_forking = t->identity.is_forking,
+        .lacks_history = lacks_history(t),
+        .may_rejoin = t->may_rejoin,
+        .may_abandon = t->may_abandon,
+    };
+}
+
 static err_t become_copy(struct tier *t)
 {
-    if (lacks_history(t) && !t->may_abandon)
-        return err_new(ERR_CONFIG,
-                       "this store was copied or moved without a current " TIER_LOCAL_FILE
-                       "; run 'skylark store take-over' if it replaces the original, or "
-                       "'skylark store abandon-tier' to go without the tiered messages");
-    err_t e = t->may_rejoin ? NULL : tier_set_copy_state(t, t->copy ?: COPY_UNUSED);
+    err_t e = tier_set_copy_state(t, t->copy ?: COPY_UNUSED);
     return e ? e : begin_fork(t, false);
+}
+
+static err_t settle_identity(struct tier *t, const struct copy_facts *facts)
+{
+    switch (copy_rules_decide(facts)) {
+    case COPY_KEEP: return save_identity(t);
+    case COPY_COMPLETE_FORK: return complete_fork(t);
+    case COPY_SEPARATE: return become_copy(t);
+    case COPY_REJOIN: return begin_fork(t, false);
+    case COPY_SUCCEED:
+        assert(facts->takes_over); /* T10 */
+        return begin_fork(t, true);
+    case COPY_REFUSE: break;
+    }
+    return err_new(ERR_CONFIG, "this store was copied or moved without a current " TIER_LOCAL_FILE
+                               "; run 'skylark store take-over' if it replaces the original, or "
+                               "'skylark store abandon-tier' to go without the tiered messages");
 }
 
 static err_t take_over(struct tier *t)
 {
-    bool is_copy = t->is_copied || t->copy || t->identity.fork.lineage;
+    struct copy_facts facts = describe_store(t);
+    facts.takes_over = true;
     log_info("tier.taking_over root=\"%s\" text=\"%s\"", t->store->options.root,
-             is_copy ? "this store replaces the one that it was copied from"
-                     : "this store was not copied, so nothing changes");
-    err_t e = is_copy && !lacks_history(t) ? begin_fork(t, true) : save_identity(t);
+             facts.has_moved || facts.was_copy
+                 ? "this store replaces the one that it was copied from"
+                 : "this store was not copied, so nothing changes");
+    err_t e = settle_identity(t, &facts);
     if (!e) e = tier_set_copy_state(t, COPY_NONE);
     t->is_copied = false;
     return e ? e : remove_marker(t->store, TAKE_OVER_FILE);
@@ -201,18 +227,14 @@ err_t tier_check_identity(struct tier *t)
     return e || awaits_group ? e : store_join_group(s, 0);
 }
 
-static err_t settle_copy(struct tier *t, uint64_t record_id)
-{
-    if (t->identity.is_forking) return complete_fork(t);
-    return record_id && record_id == t->identity.record_id ? save_identity(t) : become_copy(t);
-}
-
 err_t store_join_group(struct store *s, uint64_t record_id)
 {
     struct tier *t = s->tier;
     if (!t || !t->objects) return NULL;
     if (t->is_copied) {
-        err_t e = settle_copy(t, record_id);
+        struct copy_facts facts = describe_store(t);
+        facts.is_in_own_group = record_id && record_id == t->identity.record_id;
+        err_t e = settle_identity(t, &facts);
         if (e) return e;
         t->is_copied = false;
         tier_wake(t);
@@ -228,22 +250,19 @@ err_t store_join_group(struct store *s, uint64_t record_id)
 
 bool tier_follow_copy(struct tier *t, struct tier_position position)
 {
-    enum copy_state state = t->copy;
-    bool is_from_copy = tier_position_eq(position, TIER_COPY_POSITION);
-    if (is_from_copy) {
-        /* After a take-over the log still has that position. */
-        bool is_owner =
-            t->origin == ORIGIN_RESTORE || (t->identity.fork.takes_over && is_in_fork(t));
-        if (!state && !is_owner) state = COPY_FOLLOWER;
-        t->has_followed_copy = t->was_told = true;
-    } else if (position.lineage) {
-        bool has_taken_over =
-            t->has_followed_copy && !manifest_find_ancestor(t->manifest, position.lineage);
-        if (state == COPY_FOLLOWER || has_taken_over) state = COPY_NONE;
-    }
+    struct follower_facts facts = {
+        .state = t->copy,
+        .leader_is_copy = tier_position_eq(position, TIER_COPY_POSITION),
+        .leader_has_lineage = position.lineage,
+        .is_owner = t->origin == ORIGIN_RESTORE || (t->identity.fork.takes_over && is_in_fork(t)),
+        .has_followed_copy = t->has_followed_copy,
+        .is_ancestor = manifest_find_ancestor(t->manifest, position.lineage),
+    };
+    enum copy_state state = copy_rules_follow(&facts);
+    if (facts.leader_is_copy) t->has_followed_copy = t->was_told = true;
     err_drop(tier_set_copy_state(t, state), "the position is told again after a restart");
     t->copy = state;
-    return is_from_copy || state;
+    return facts.leader_is_copy || state;
 }
 
 /* It may have followed another copy since, but has not returned to the original. */
