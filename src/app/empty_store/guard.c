@@ -11,6 +11,7 @@
 #include "os/process.h"
 #include "store/backup.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -24,7 +25,6 @@ enum verdict { VERDICT_START, VERDICT_RESTORE, VERDICT_WATCH, VERDICT_WAIT, VERD
 struct guarded_shard {
     const struct config *config;
     struct backup_source source;
-    enum store_content content;
     int64_t restored_point;
     struct backup_summary backup;
     int64_t silent_since_ms; /* Since then every look has found the same objects; 0: none has. */
@@ -54,32 +54,8 @@ static bool has_elections(const struct config *c)
     return failover_is_configured(c) || c->broker.controller_mode;
 }
 
-/* --- the decision --- */
+/* --- the facts for rule.c --- */
 
-static enum verdict wait_because(struct guarded_shard *s, const char *reason)
-{
-    snprintf(s->reason, sizeof s->reason, "%s", reason);
-    s->silent_since_ms = 0;
-    return VERDICT_WAIT;
-}
-
-/* A replica waits, because another one may still bring the group back. */
-static enum verdict refuse_or_wait(const struct guarded_shard *s)
-{
-    return has_elections(s->config) ? VERDICT_WAIT : VERDICT_REFUSE;
-}
-
-static enum verdict judge_restored(struct guarded_shard *s)
-{
-    if (s->backup.points == s->restored_point && !s->has_hidden_writer) return VERDICT_START;
-    snprintf(s->reason, sizeof s->reason,
-             "the backup has changed since %s was restored from it, so the original may be "
-             "running; if it is gone, empty that directory and start again",
-             s->config->store.root);
-    return refuse_or_wait(s);
-}
-
-/* A command that was interrupted between two shards has left no mark in the later one. */
 static bool has_manual_shard(const struct guard *g)
 {
     for (size_t i = 0; i < g->count; i++) {
@@ -88,38 +64,36 @@ static bool has_manual_shard(const struct guard *g)
     return false;
 }
 
-static enum verdict refuse_unfinished(struct guarded_shard *s)
-{
-    snprintf(s->reason, sizeof s->reason,
-             "the restore of %s did not finish; repeat 'skylark store restore'",
-             s->config->store.root);
-    return refuse_or_wait(s);
-}
-
-static enum verdict judge_empty(struct guard *g, struct guarded_shard *s)
+static struct empty_store_facts ask_disk(const struct guard *g, struct guarded_shard *s)
 {
     const struct config *c = s->config;
-    const char *root = SHELL_WORD(slice_text(g->shards[0].config->store.root));
-    bool may_join = c->broker.controller_mode && s->content == CONTENT_NONE;
-    bool is_running = (may_join || c->store.backup_restore_if_empty) &&
-                      inquire_listeners(g->loop, slice_text(s->backup.address));
-    if (may_join && (is_running || s->has_seen_write)) return VERDICT_START;
-    if (!c->store.backup_restore_if_empty) {
-        snprintf(s->reason, sizeof s->reason,
-                 "the store in %s is empty, but broker %s has a backup: restore it with 'skylark "
-                 "store restore %s -c FILE --take-over' or backupRestoreIfEmpty=true, or begin "
-                 "without its messages after 'skylark store start-empty %s'",
-                 c->store.root, c->broker.name, root, root);
-        return refuse_or_wait(s);
-    }
-    if (has_manual_shard(g)) return refuse_unfinished(s);
-    s->failed_probes = is_running ? 0 : s->failed_probes + 1;
-    if (is_running) s->has_hidden_writer = false;
-    if (is_running) return wait_because(s, "a server listens at the address of the last writer");
-    if (s->has_hidden_writer)
-        return wait_because(s, "another broker is writing this backup, and cannot be reached; "
-                               "if it is gone now, restart this one");
-    return now_ms() - s->silent_since_ms >= SILENCE_MS ? VERDICT_RESTORE : VERDICT_WATCH;
+    return (struct empty_store_facts){
+        .content = inquire_store(c, &s->restored_point),
+        .is_wanted_empty = start_empty_is_wanted(g->shards[0].config->store.root),
+        .restores_if_empty = c->store.backup_restore_if_empty,
+        .is_manual_restore = store_restore_is_manual(fs_real(), c->store.root),
+        .has_manual_shard = has_manual_shard(g),
+        .has_controller = c->broker.controller_mode,
+    };
+}
+
+/* Takes e, whose text becomes the reason to wait. */
+static enum inquiry_state end_inquiry(struct guarded_shard *s, err_t e)
+{
+    if (!e) return ANSWERED;
+    snprintf(s->reason, sizeof s->reason, "%s", err_text(e));
+    err_free(e);
+    return FAILED;
+}
+
+static void ask_etcd(struct guard *g, struct guarded_shard *s, struct empty_store_facts *facts)
+{
+    struct group_facts group = {GROUP_ABSENT};
+    err_t e = failover_is_configured(s->config) ? inquire_group(g->loop, s->config, &group) : NULL;
+    facts->etcd = end_inquiry(s, e);
+    facts->is_in_etcd = group.presence != GROUP_ABSENT;
+    facts->is_group_running = group.is_running;
+    facts->is_group_marked = group.presence == GROUP_MARKED;
 }
 
 static err_t watch_backup(struct guard *g, struct guarded_shard *s)
@@ -136,38 +110,94 @@ static err_t watch_backup(struct guard *g, struct guarded_shard *s)
     return NULL;
 }
 
-static enum verdict judge_by_bucket(struct guard *g, struct guarded_shard *s, err_t etcd_error)
+static void ask_bucket(struct guard *g, struct guarded_shard *s, struct empty_store_facts *facts)
 {
-    err_t e = watch_backup(g, s);
-    if (e) {
-        enum verdict verdict = wait_because(s, err_text(e));
-        err_free(e);
-        return verdict;
+    facts->bucket = end_inquiry(s, watch_backup(g, s));
+    facts->has_backup = s->backup.lineage;
+    facts->is_at_restored_point = s->backup.points == s->restored_point;
+    facts->has_seen_write = s->has_seen_write;
+    facts->has_hidden_writer = s->has_hidden_writer;
+}
+
+static void probe_writer(struct guard *g, struct guarded_shard *s, struct empty_store_facts *facts)
+{
+    facts->has_probed_writer = true;
+    facts->is_writer_listening = inquire_listeners(g->loop, slice_text(s->backup.address));
+    facts->is_silent = now_ms() - s->silent_since_ms >= SILENCE_MS;
+}
+
+/* --- verdicts --- */
+
+/* Without a new reason, that of the failed inquiry stays. */
+static enum verdict wait_because(struct guarded_shard *s, const char *reason)
+{
+    if (reason) snprintf(s->reason, sizeof s->reason, "%s", reason);
+    s->silent_since_ms = 0;
+    return VERDICT_WAIT;
+}
+
+static enum verdict refuse(const struct guard *g, struct guarded_shard *s,
+                           enum empty_store_finding finding)
+{
+    const struct config *c = s->config;
+    const char *root = SHELL_WORD(slice_text(g->shards[0].config->store.root));
+    if (finding == EMPTY_RESTORE_UNFINISHED)
+        snprintf(s->reason, sizeof s->reason,
+                 "the restore of %s did not finish; repeat 'skylark store restore'", c->store.root);
+    else if (finding == EMPTY_RESTORE_OUTDATED)
+        snprintf(s->reason, sizeof s->reason,
+                 "the backup has changed since %s was restored from it, so the original may be "
+                 "running; if it is gone, empty that directory and start again",
+                 c->store.root);
+    else
+        snprintf(s->reason, sizeof s->reason,
+                 "the store in %s is empty, but broker %s has a backup: restore it with 'skylark "
+                 "store restore %s -c FILE --take-over' or backupRestoreIfEmpty=true, or begin "
+                 "without its messages after 'skylark store start-empty %s'",
+                 c->store.root, c->broker.name, root, root);
+    /* A replica waits, because another one may still bring the group back. */
+    return has_elections(c) ? VERDICT_WAIT : VERDICT_REFUSE;
+}
+
+static enum verdict judge_writer(struct guarded_shard *s, enum empty_store_finding finding)
+{
+    if (finding == EMPTY_WRITER_LISTENS) {
+        s->failed_probes = 0;
+        s->has_hidden_writer = false;
+        return wait_because(s, "a server listens at the address of the last writer");
     }
-    if (s->content == CONTENT_NONE && !s->backup.lineage) return VERDICT_START;
-    if (etcd_error) return wait_because(s, err_text(etcd_error));
-    return s->content == CONTENT_RESTORED ? judge_restored(s) : judge_empty(g, s);
+    s->failed_probes++;
+    if (finding == EMPTY_WRITER_HIDDEN)
+        return wait_because(s, "another broker is writing this backup, and cannot be reached; "
+                               "if it is gone now, restart this one");
+    return finding == EMPTY_WRITER_GONE ? VERDICT_RESTORE : VERDICT_WATCH;
 }
 
 static enum verdict judge_shard(struct guard *g, struct guarded_shard *s)
 {
-    const struct config *c = s->config;
-    struct group_facts group = {GROUP_ABSENT};
-    s->content = inquire_store(c, &s->restored_point);
-    if (s->content == CONTENT_USED) return VERDICT_START;
-    if (s->content == CONTENT_NONE && start_empty_is_wanted(g->shards[0].config->store.root))
-        return VERDICT_START;
-    if (s->content == CONTENT_PARTIAL &&
-        (!c->store.backup_restore_if_empty || store_restore_is_manual(fs_real(), c->store.root)))
-        return refuse_unfinished(s);
-    err_t e = failover_is_configured(c) ? inquire_group(g->loop, c, &group) : NULL;
-    /* With a value in etcd, this store cannot take the place of a replica that has more (F3). */
-    if (s->content == CONTENT_RESTORED && group.presence != GROUP_ABSENT) return VERDICT_START;
-    if (group.is_running || group.presence == GROUP_MARKED)
-        return s->content == CONTENT_PARTIAL ? VERDICT_RESTORE : VERDICT_START;
-    enum verdict verdict = judge_by_bucket(g, s, e);
-    err_free(e);
-    return verdict;
+    struct empty_store_facts facts = ask_disk(g, s);
+    for (;;) {
+        enum empty_store_finding finding = empty_store_decide(&facts);
+        bool restores = finding == EMPTY_RESUME_RESTORE || finding == EMPTY_WRITER_GONE;
+        /* AP13: a restore overwrites no whole store. */
+        assert(!restores || facts.content == CONTENT_NONE || facts.content == CONTENT_PARTIAL);
+        switch (finding) {
+        case EMPTY_ASK_ETCD: ask_etcd(g, s, &facts); break;
+        case EMPTY_ASK_BUCKET: ask_bucket(g, s, &facts); break;
+        case EMPTY_PROBE_WRITER: probe_writer(g, s, &facts); break;
+        case EMPTY_MAY_START: return VERDICT_START;
+        case EMPTY_RESUME_RESTORE: return VERDICT_RESTORE;
+        case EMPTY_WRITER_GONE:
+        case EMPTY_WRITER_QUIET:
+        case EMPTY_WRITER_LISTENS:
+        case EMPTY_WRITER_HIDDEN: return judge_writer(s, finding);
+        case EMPTY_BUCKET_FAILED:
+        case EMPTY_ETCD_FAILED: return wait_because(s, NULL);
+        case EMPTY_RESTORE_UNFINISHED:
+        case EMPTY_RESTORE_OUTDATED:
+        case EMPTY_BESIDE_BACKUP: return refuse(g, s, finding);
+        }
+    }
 }
 
 /* --- acting on it --- */

@@ -3,15 +3,9 @@
 #ifndef SKYLARK_APP_EMPTY_STORE_INQUIRY_H
 #define SKYLARK_APP_EMPTY_STORE_INQUIRY_H
 
+#include "app/empty_store/rule.h"
 #include "backup/lookup.h"
 #include "failover/group_lookup.h"
-
-enum store_content {
-    CONTENT_NONE,
-    CONTENT_PARTIAL,  /* A restore has not finished. */
-    CONTENT_RESTORED, /* A start has restored it, and no broker has used it yet. */
-    CONTENT_USED,
-};
 
 /* With CONTENT_RESTORED, `point` gets the number of the restored point. */
 enum store_content inquire_store(const struct config *config, int64_t *point);
