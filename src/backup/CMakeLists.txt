@@ -1,6 +1,7 @@
 room(backup
   SOURCES
     audit.c
+    audit_walk.c
     bucket.c
     capture.c
     catalog.c
@@ -26,6 +27,7 @@ room(backup
     verify.c
     writer.c
   TESTS
+    audit_walk_test.c
     backup_fixture.c
     health_test.c
     restore_test.c

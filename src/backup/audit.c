@@ -1,11 +1,12 @@
 /* An audit reads the key file and known corrupt objects, lists the streams, reads the keys of
  * earlier runs, and lists the tier. Then it walks from the newest point towards the oldest, until
- * it meets one that is damaged. */
+ * it meets one that is damaged (audit_walk.c). */
 #include "backup/audit.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
-enum { STRIDES_MAX = 64, PROBES_MAX = 8, REREADS_MAX = 8, DIRECTORIES = BACKUP_POINTS + 1 };
+enum { PROBES_MAX = 8, REREADS_MAX = 8, DIRECTORIES = BACKUP_POINTS + 1 };
 
 static void request(struct audit *a, struct bucket_request r)
 {
@@ -91,27 +92,15 @@ static bool is_same_manifest(struct tier_position a, struct tier_position b)
     return a.lineage == b.lineage && a.number == b.number;
 }
 
-static void reset_stride(struct audit *a)
-{
-    a->stride = (a->newest.number - a->newest.oldest) / STRIDES_MAX + 1;
-}
-
-static void halve_stride(struct audit *a)
-{
-    a->stride = (a->result.first_intact - a->candidate.number + 1) / 2;
-}
-
 static void judge_candidate(struct audit *a)
 {
     bool is_damaged = a->candidate_damage;
     for (enum backup_stream s = 0; s <= BACKUP_POINTS; s++)
         is_damaged |= audit_affects(&a->result, &a->candidate, s);
+    audit_walk_note(&a->walk, a->candidate.number, !is_damaged);
     if (is_damaged) {
         if (a->candidate_damage > a->rejected_damage) a->rejected_damage = a->candidate_damage;
-        a->lowest = a->candidate.number + 1;
-        halve_stride(a);
     } else {
-        a->result.first_intact = a->candidate.number;
         a->result.first_intact_ms = a->candidate.time_ms;
         a->intact_tier = a->candidate.tier;
     }
@@ -198,13 +187,16 @@ static void check_candidate(struct audit *a)
                                        .open = tier_inventory_open_manifest});
 }
 
-/* The walk skips points only if each manifest that they can name exists, and cannot have a known
- * corrupt object. */
-static bool may_skip_to_candidate(const struct audit *a)
+static bool reaches_candidate(struct audit *a)
 {
-    if (a->corrupt->by_key.count && a->candidate.tier.number + 1 < a->intact_tier.number)
-        return false;
-    return tier_inventory_connects(a->tier, a->candidate.tier, a->intact_tier);
+    struct gap_facts facts = {
+        .manifest_steps = a->intact_tier.number - a->candidate.tier.number,
+        .is_same_manifest = is_same_manifest(a->candidate.tier, a->intact_tier),
+        .has_all_manifests = tier_inventory_connects(a->tier, a->candidate.tier, a->intact_tier),
+        .has_corrupt_object = a->corrupt->by_key.count,
+        .has_found_damage = a->result.damage,
+    };
+    return audit_walk_reaches(&a->walk, a->candidate.number, &facts);
 }
 
 static void on_point(void *ctx, struct bucket_reply *reply)
@@ -215,22 +207,16 @@ static void on_point(void *ctx, struct bucket_reply *reply)
     if (e) {
         note_unreadable(a, e);
         judge_candidate(a);
-    } else if (may_skip_to_candidate(a)) {
-        if (a->corrupt->by_key.count && !a->result.damage &&
-            !is_same_manifest(a->candidate.tier, a->intact_tier))
-            reset_stride(a);
-        check_candidate(a);
-    } else if (a->candidate.number + 1 == a->result.first_intact) {
-        reset_stride(a);
+    } else if (reaches_candidate(a)) {
         check_candidate(a);
     } else {
-        halve_stride(a);
         visit_next_point(a);
     }
 }
 
 static void finish(struct audit *a)
 {
+    a->result.first_intact = a->walk.first_intact;
     a->result.damaged_objects += a->rejected_damage;
     if (a->key_error) {
         a->result.first_intact = a->result.first_intact_ms = 0;
@@ -243,18 +229,18 @@ static void finish(struct audit *a)
 
 static void visit_next_point(struct audit *a)
 {
-    struct audit_result *result = &a->result;
     char key[OBJECT_KEY_BYTES];
-    if (!result->damage && is_same_manifest(a->intact_tier, a->newest.oldest_tier)) {
-        result->first_intact = a->newest.oldest;
-        result->first_intact_ms = a->newest.oldest_ms;
+    /* The listings cover the streams, so only another manifest could still show damage. */
+    if (!a->result.damage && is_same_manifest(a->intact_tier, a->newest.oldest_tier)) {
+        audit_walk_note(&a->walk, a->newest.oldest, true);
+        a->result.first_intact_ms = a->newest.oldest_ms;
     }
-    if (result->first_intact <= a->lowest) {
+    int64_t number = audit_walk_next(&a->walk);
+    if (!number) {
         finish(a);
         return;
     }
-    int64_t number = result->first_intact - a->stride;
-    if (number < a->lowest) number = a->lowest;
+    assert(number >= a->newest.oldest && number < a->newest.number);
     backup_point_key(a->prefix, number, key);
     request(a, (struct bucket_request){OBJECT_GET, key, .tag = number, on_point});
 }
@@ -271,9 +257,8 @@ static void on_tier_listed(void *ctx, struct bucket_reply *reply)
         list_objects(a, reply->key, last, on_tier_listed);
         return;
     }
-    a->lowest = a->result.damage_end[BACKUP_POINTS];
-    if (a->lowest < a->newest.oldest) a->lowest = a->newest.oldest;
-    reset_stride(a);
+    audit_walk_start(&a->walk, a->newest.oldest, a->newest.number,
+                     a->result.damage_end[BACKUP_POINTS]);
     backup_point_copy(&a->candidate, &a->newest);
     check_candidate(a);
 }

@@ -10,6 +10,7 @@
 #include "backup/bucket.h"
 #include "backup/key_check.h"
 #include "backup/object_sizes.h"
+#include "backup/audit_walk.h"
 #include "store/tier_damage.h"
 #include "store/tier_inventory.h"
 
@@ -52,7 +53,7 @@ struct audit {
     size_t run_probes; /* So many pairs of a run and a stream are done. */
     struct backup_point candidate;
     struct tier_position intact_tier;
-    int64_t lowest, stride; /* Of the points that are still to be visited. */
+    struct audit_walk walk;
     struct buf manifest;
     struct slice segments; /* Its rest. */
     int segment_probes;
