@@ -26,6 +26,7 @@ room(failover
     front_guard.c
     front_heartbeats.c
     front_hold.c
+    front_route.c
     front_stall.c
     group_lookup.c
     handover.c
@@ -47,6 +48,6 @@ room(failover
     stream_status.c
     transfer.c
   TESTS controller/records_test.c controller/sync_set_test.c detector_test.c in_sync_set_test.c
-    record_test.c spread_test.c
+    front_route_test.c record_test.c spread_test.c
   USES broker replication etcd definitions
   TEST_LIBS sim_disk)

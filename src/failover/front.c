@@ -1,9 +1,10 @@
-/* front.c: the ports, their connections, and the choice of where a request goes. */
+/* front.c: the ports, their connections, and the way of a request (front_route.c). */
 #include "failover/front_state.h"
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
 #include "cluster_client/signing.h"
+#include "failover/front_route.h"
 #include "refusals/refusals.h"
 
 #include <assert.h>
@@ -80,55 +81,41 @@ static bool is_active(const struct front_client *client)
 
 /* --- requests --- */
 
-/* Consumers send heartbeats to every replica. One that uses the leader directly must not also be
- * connected to it through each follower. */
-static bool answers_membership_here(const struct front_client *client, const struct call *call)
-{
-    bool is_forwarded = call->frame->flag & FRAME_FLAG_FORWARDED;
-    return !client->front->broker && !is_forwarded && !is_active(client);
-}
-
 bool replica_front_admit(struct replica_front *front, struct call *call)
 {
     return front_guard_admit(front->guard, call);
 }
 
-/* The origin belongs to this connection, which outlives any connection to a leader. */
-static bool takes_declaration(struct front_client *client, struct call *call)
+static enum front_route choose_route(const struct replica_front *front, const struct call *call)
 {
-    struct replica_front *front = client->front;
-    bool goes_to_broker = front->mode == FRONT_SERVING && !client->held_count;
-    if (goes_to_broker || !front->options.broker->config->security.authentication) return false;
-    if (front_guard_declare_origin(front->guard, call))
-        front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
-    return true;
+    const struct front_client *client = rpc_conn_data(call->conn);
+    struct route_facts facts = {
+        .code = call->code,
+        .is_forwarded = call->frame->flag & FRAME_FLAG_FORWARDED,
+        .is_after_stall = front_stall_delays(front, call),
+        .has_broker = front->broker,
+        .is_serving = front->mode == FRONT_SERVING,
+        .authenticates = front->options.broker->config->security.authentication,
+        .has_held = client && client->held_count,
+        .is_active = client && is_active(client),
+    };
+    return front_route_choose(&facts);
 }
 
-static void on_call(void *ctx, struct call *call)
+/* Returns whether clients send this request to every replica, so that it is no sign of use. */
+static bool note_request(struct front_client *client, const struct call *call)
 {
-    struct replica_front *front = ctx;
-    const struct replica_front_options *options = &front->options;
-    front_stall_check(front);
-    bool serves = front->mode == FRONT_SERVING;
-    if (!serves && call->code == REQUEST_GET_REFUSALS) {
-        if (replica_front_admit(front, call))
-            refusals_answer(front->tasks, front_guard_inner(front->guard), NULL, 0, call);
-        return;
-    }
-    bool is_for_owner = !serves || call->code == REQUEST_NOTIFY_BROKER_ROLE_CHANGED;
-    if (is_for_owner && options->take && options->take(options->ctx, call)) return;
-    struct front_client *client = client_of(front, call->conn);
-    if (call->code == REQUEST_DECLARE_ORIGIN && takes_declaration(client, call)) return;
     client->is_account_sync |= call->code == REQUEST_WATCH_ACCOUNTS;
-    bool is_membership =
-        call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;
-    bool may_answer_here = is_membership && answers_membership_here(client, call);
-    if (may_answer_here && !replica_front_admit(front, call)) return;
-    bool is_for_every_replica = is_membership && kept_heartbeats_note(&client->heartbeats, call);
-    if (!is_for_every_replica) client->active_until_ms = call->begun_ms + FRONT_IDLE_MS;
-    if (serves && !client->held_count && !front_stall_delays(front, call)) {
-        front->service.handle(front->service.ctx, call);
-    } else if (is_for_every_replica && may_answer_here) {
+    if (front_route_is_membership(call->code) && kept_heartbeats_note(&client->heartbeats, call))
+        return true;
+    client->active_until_ms = call->begun_ms + FRONT_IDLE_MS;
+    return false;
+}
+
+static void take_membership(struct front_client *client, struct call *call)
+{
+    if (!replica_front_admit(client->front, call)) return;
+    if (note_request(client, call)) {
         front_retire_upstream(client, 0);
         kept_heartbeats_answer(call);
     } else {
@@ -136,13 +123,39 @@ static void on_call(void *ctx, struct call *call)
     }
 }
 
+static void on_call(void *ctx, struct call *call)
+{
+    struct replica_front *front = ctx;
+    const struct replica_front_options *options = &front->options;
+    front_stall_check(front);
+    bool asks_owner = front_route_asks_owner(call->code, front->mode == FRONT_SERVING);
+    if (asks_owner && options->take && options->take(options->ctx, call)) return;
+    enum front_route route = choose_route(front, call);
+    if (route == ROUTE_REFUSALS) {
+        if (replica_front_admit(front, call))
+            refusals_answer(front->tasks, front_guard_inner(front->guard), NULL, 0, call);
+        return;
+    }
+    struct front_client *client = client_of(front, call->conn);
+    if (route == ROUTE_BROKER) {
+        assert(front->broker && !client->held_count); /* A connection's order holds. */
+        note_request(client, call);
+        front->service.handle(front->service.ctx, call);
+    } else if (route == ROUTE_QUEUE) {
+        note_request(client, call);
+        front_request_take(client, call);
+    } else if (route == ROUTE_MEMBERSHIP) {
+        take_membership(client, call);
+    } else if (front_guard_declare_origin(front->guard, call)) {
+        front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
+    }
+}
+
 /* Clients without credentials must not fill the budget that all connections share. */
 static void forget_unaccepted(const struct replica_front *front, const struct call *call)
 {
     struct front_client *client = rpc_conn_data(call->conn);
-    bool is_membership =
-        call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;
-    if (client && is_membership && !front->is_replaying &&
+    if (client && front_route_is_membership(call->code) && !front->is_replaying &&
         front->options.broker->config->security.authentication)
         kept_heartbeats_forget(&client->heartbeats, call->opaque);
 }
