@@ -14,6 +14,7 @@ room(broker
     admission/admission.c
     admission/checks.c
     backup/feature.c
+    backup/fork_rule.c
     backup/moved.c
     backup/other_lineages.c
     backup/repeats.c
@@ -27,6 +28,7 @@ room(broker
     breaks/broadcasters.c
     breaks/feature.c
     breaks/leftovers.c
+    breaks/offset_rules.c
     breaks/stale_offsets.c
     breaks/starts.c
     breaks/table.c
@@ -88,6 +90,7 @@ room(broker
     classes/members.c
     classes/orphans.c
     classes/peer_classes.c
+    classes/peer_rule.c
     classes/peer_start.c
     classes/report.c
     classes/resolve.c
@@ -127,6 +130,7 @@ room(broker
     definitions/clock_lag.c
     definitions/gate.c
     definitions/health.c
+    definitions/deletion_rule.c
     definitions/late_deletion.c
     definitions/recreation.c
     definitions/member_records.c
@@ -463,9 +467,13 @@ room(broker
     why/survey.c
     why/verdict.c
   TESTS
+    backup/fork_rule_test.c
+    breaks/offset_rules_test.c
+    classes/peer_rule_test.c
     classes/share/rules_test.c
     dedup/table_test.c
     definitions/cipher_test.c
+    definitions/deletion_rule_test.c
     disk/send_pacer_test.c
     filters/filters_test.c
     summary/trend_table_test.c

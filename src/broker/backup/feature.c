@@ -1,6 +1,7 @@
 /* Keeps the backup's identity, and runs the writer while the broker leads. */
 #include "broker/backup/backup.h"
 
+#include "broker/backup/fork_rule.h"
 #include "broker/pop/pop.h"
 #include "broker/replica.h"
 #include "broker/replicated/replicated.h"
@@ -9,6 +10,7 @@
 #include "store/backup.h"
 #include "store/copies.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 enum { HOUR_MS = 3600000 };
@@ -82,26 +84,15 @@ static err_t adopt_restored_identity(struct broker *b)
     return e ? e : fs_remove_for_good(b->options.fs, path);
 }
 
-/* A copied store gets the identity that a restore would give it. */
 static void apply_fork(struct broker *b, struct store_fork fork, struct backup_identity *identity)
 {
-    bool has_forked = identity->fork && !store_was_copied_with(b->store, identity->fork);
-    if (has_forked && !fork.takes_over) return;
-    if (!has_forked) {
-        identity->source = identity->lineage;
-        identity->replaces = identity->owner;
-        identity->owner = backup_new_id(&b->random);
-    }
-    if (!fork.takes_over) {
-        identity->lineage = backup_new_id(&b->random);
-    } else if (identity->source) {
-        identity->lineage = identity->source;
-    }
-    /* As in the tier, it also replaces a store that has become the owner since the copy was made.
-     */
-    if (fork.takes_over) identity->replaces = identity->owner = backup_new_id(&b->random);
-    identity->is_copy = !fork.takes_over || (identity->is_copy && !has_forked);
-    identity->fork = fork.lineage;
+    struct fork_facts facts = {
+        .takes_over = fork.takes_over,
+        .has_own_fork = identity->fork && !store_was_copied_with(b->store, identity->fork),
+    };
+    fork_rule_apply(fork_rule_choose(facts), fork.lineage, &b->random, identity);
+    /* A new copy that has not taken over is marked, so no restore takes it for the original. */
+    assert(facts.takes_over || facts.has_own_fork || identity->is_copy);
 }
 
 static err_t follow_fork(struct broker *b)

@@ -2,6 +2,7 @@
  */
 #include "broker/breaks/breaks.h"
 
+#include "broker/breaks/offset_rules.h"
 #include "broker/breaks/state.h"
 #include "codec/lmq.h"
 #include "store/replica.h"
@@ -61,7 +62,7 @@ static void mark_needed(struct broker *b, const struct group_queue *queue,
             map_get(&point->readers, breaks_reader_key(b, queue, client ? client->id : NULL));
         int64_t end = break_end(point, queue->queue_id);
         if (reader && reader->stale_offset) point->is_needed = true;
-        if (committed > end || end >= trusted || (reader && reader->is_verified)) continue;
+        if (!offset_rules_start_tells_more(reader, committed, end, trusted)) continue;
         point->is_needed = true;
         trusted = end;
     }
@@ -168,8 +169,12 @@ err_t breaks_note_start(struct broker *b, bool is_shortened)
     breaks->start_kind = BREAK_CLEAN_START;
     if (breaks_is_slave(b)) return saver_write_now(&breaks->saver);
     bool had_second_master = breaks->table.has_second_master;
-    if (store_ended_badly(b->store)) breaks->start_kind = BREAK_CRASH;
-    if (fit_to_log(b) || is_shortened || was_slave) breaks->start_kind = BREAK_LOSS;
+    bool was_longer = fit_to_log(b);
+    breaks->start_kind = offset_rules_classify_start((struct start_facts){
+        .has_crashed = store_ended_badly(b->store),
+        .is_shortened = is_shortened || was_longer,
+        .was_slave = was_slave,
+    });
     drop_settled_starts(b);
     if (had_second_master) add_takeover(b);
     breaks->table.has_second_master = false;

@@ -1,22 +1,21 @@
-/* No consumer brings a gone class to a broker that was added or was down, yet the heir is owed its
- * messages there too. So the brokers ask each other for the classes of a group with an heir, create
- * the gone ones, and keep each for as long as another broker needs it (invariant SC14).
+/* The brokers ask each other for the classes of a group with an heir, create the gone ones, and
+ * keep each for as long as another broker needs it (SC14; peer_rule.c has the reasons).
  *
- * A class is created with the age that it has on the other broker. It does not expire here in three
- * cases: it has not yet expired on a broker that answers; a known broker group does not answer; or
- * a broker group that has its topic has no class, or no room for this one. If neither etcd nor a
- * name server knows the broker groups that are down, the class file has the names of those that
- * lacked the class.
+ * A class is created with the age that it has on the other broker. If neither etcd nor a name
+ * server knows the broker groups that are down, the class file has the names of those that lacked
+ * it.
  */
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
+#include "broker/classes/peer_rule.h"
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
 #include "broker/replicated/replicated.h"
 #include "broker/topic_peers.h"
 #include "codec/remoting/requests.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { PAUSE_MS = 10000 };
@@ -29,12 +28,12 @@ struct survey {
     struct missed_class missed[CLASS_SLOTS];
     size_t missed_count;
     struct map peers;  /* broker name -> struct surveyed_peer */
-    bool needs_routes; /* A peer cannot learn a class, which matters if it has the topic. */
+    bool needs_routes; /* Some peer's verdict is PEER_CHECK_ROUTES. */
 };
 
 struct surveyed_peer {
     struct survey *survey;
-    bool cannot_learn;
+    struct peer_facts facts;
     char name[];
 };
 
@@ -64,20 +63,30 @@ static bool has_ended(const struct class_group *group, const struct missed_class
 
 /* --- answers --- */
 
-/* Times count from before the request, so brokers cannot keep a class for each other for ever. */
-static int64_t time_before(const struct survey *survey, int64_t age_ms)
+/* The time until the class expires counts from `needed_ms` at the earliest. */
+static void keep_class(const struct survey *survey, struct subscription_class *class,
+                       int64_t needed_ms)
 {
-    if (age_ms < 0) return survey->began_ms;
-    return age_ms < survey->began_ms ? survey->began_ms - age_ms : 1;
+    assert(needed_ms <= survey->began_ms); /* Else brokers could keep it for each other for ever. */
+    if (needed_ms > class->needed_ms) class->needed_ms = needed_ms;
 }
 
-static void postpone_expiry(const struct survey *survey, struct subscription_class *class,
-                            const struct class_report *report)
+static void keep_listed(const struct survey *survey, struct subscription_class *class,
+                        const struct class_report *report)
 {
     int64_t reserved_ms = class_broker(class)->cfg->broker.class_reserved_ms;
-    int64_t needed_ms = time_before(
-        survey, report->expires_in_ms < 0 ? report->empty_ms : reserved_ms - report->expires_in_ms);
-    if (needed_ms > class->needed_ms) class->needed_ms = needed_ms;
+    int64_t age_ms =
+        report->expires_in_ms < 0 ? report->empty_ms : reserved_ms - report->expires_in_ms;
+    keep_class(survey, class, peer_rule_time_before(survey->began_ms, age_ms));
+}
+
+static void keep_for_peer(struct survey *survey, const struct class_group *group,
+                          const struct peer_facts *facts)
+{
+    enum peer_verdict verdict = peer_rule_decide(facts);
+    survey->needs_routes |= verdict == PEER_CHECK_ROUTES;
+    for (size_t i = 0; verdict == PEER_NEEDS_ALL && i < group->count; i++)
+        keep_class(survey, group->classes[i], survey->began_ms);
 }
 
 static bool has_living_class(const struct class_group *group)
@@ -88,18 +97,12 @@ static bool has_living_class(const struct class_group *group)
     return false;
 }
 
-static void keep_all(const struct survey *survey, const struct class_group *group)
-{
-    for (size_t i = 0; i < group->count; i++) {
-        struct subscription_class *class = group->classes[i];
-        if (class->needed_ms < survey->began_ms) class->needed_ms = survey->began_ms;
-    }
-}
-
 static err_t note_missed(struct survey *survey, const struct class_report *report)
 {
-    struct missed_class missed = {.created_ms = time_before(survey, report->age_ms),
-                                  .seen_ms = time_before(survey, report->empty_ms)};
+    struct missed_class missed = {
+        .created_ms = peer_rule_time_before(survey->began_ms, report->age_ms),
+        .seen_ms = peer_rule_time_before(survey->began_ms, report->empty_ms),
+    };
     for (size_t i = 0; i < survey->missed_count; i++) {
         struct missed_class *known = &survey->missed[i];
         if (known->set->id != subscription_id_parse(report->id)) continue;
@@ -129,11 +132,8 @@ static bool lists_class(const struct class_list *list, const struct subscription
     return false;
 }
 
-/* A broker learns a class after a consumer has reached it, and if it has room. Otherwise a class
- * that it lacks is about to be created there, or has ended there. */
-static bool cannot_learn(const struct class_group *group, const struct class_list *list)
+static bool lacks_gone_class(const struct class_group *group, const struct class_list *list)
 {
-    if (list->classes.count && (int64_t)list->classes.count < list->limit) return false;
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
         if (class->gone && !class->retired && !lists_class(list, class)) return true;
@@ -163,6 +163,7 @@ static void note_lacking(struct class_group *group, struct slice peer,
     }
 }
 
+/* A peer that the name servers have forgotten counts as down, for the classes that it lacked. */
 static void keep_for_unlisted(const struct survey *survey, struct subscription_class *class)
 {
     char id[SUBSCRIPTION_ID_TEXT];
@@ -170,7 +171,7 @@ static void keep_for_unlisted(const struct survey *survey, struct subscription_c
     if (!class->gone || class->retired) return;
     for (size_t at = 0; (entry = map_next(&class->lacking_peers, &at));) {
         if (map_get(&survey->peers, entry->key)) continue;
-        if (class->needed_ms < survey->began_ms) class->needed_ms = survey->began_ms;
+        keep_class(survey, class, survey->began_ms);
         if (class->has_logged_peer) return;
         class->has_logged_peer = true;
         subscription_id_format(class->set->id, id);
@@ -183,10 +184,12 @@ static void keep_for_unlisted(const struct survey *survey, struct subscription_c
 
 static void on_topic_peer(void *ctx, struct slice broker_name)
 {
-    const struct survey *survey = ctx;
-    const struct surveyed_peer *peer = map_get(&survey->peers, broker_name);
+    struct survey *survey = ctx;
+    struct surveyed_peer *peer = map_get(&survey->peers, broker_name);
     const struct class_group *group = find_group(survey);
-    if (group && peer && peer->cannot_learn) keep_all(survey, group);
+    if (!group || !peer) return;
+    peer->facts.has_topic = true;
+    keep_for_peer(survey, group, &peer->facts);
 }
 
 static void finish_step(void *ctx, bool has_succeeded);
@@ -208,7 +211,8 @@ static void finish_step(void *ctx, bool has_succeeded)
 {
     struct survey *survey = ctx;
     struct class_group *group = find_group(survey);
-    if (group && !has_succeeded) keep_all(survey, group);
+    if (group && !has_succeeded)
+        keep_for_peer(survey, group, &(struct peer_facts){.has_failed = true});
     if (group && survey->pending == 1 && survey->needs_routes) check_routes(survey, group);
     if (--survey->pending) return;
     for (size_t i = 0; group && i < group->count; i++)
@@ -235,18 +239,24 @@ static void on_classes(void *ctx, err_t e, const struct rpc_reply *reply)
     for (size_t i = 0; !e && group && i < list.classes.count; i++) {
         const struct class_report *report = &list.classes.items[i];
         struct subscription_class *class = class_by_id(group, subscription_id_parse(report->id));
-        if (class) postpone_expiry(survey, class, report);
+        if (class) keep_listed(survey, class, report);
         if (!class && report->gone) e = note_missed(survey, report);
     }
-    /* A broker learns classes only from its peers, and after a consumer has reached it. */
-    if (group && list.classes.count < class_group_size(group) && !has_living_class(group))
-        keep_all(survey, group);
-    bool has_classes = e || reply->frame->code != RESPONSE_REQUEST_CODE_NOT_SUPPORTED;
-    if (group && !e && has_classes) peer->cannot_learn = cannot_learn(group, &list);
-    if (group) note_lacking(group, slice_text(peer->name), has_classes ? &list : NULL);
-    survey->needs_routes |= peer->cannot_learn;
+    if (group) {
+        peer->facts = (struct peer_facts){
+            .has_failed = e,
+            .lacks_feature = !e && reply->frame->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED,
+            .class_count = (int64_t)list.classes.count,
+            .class_limit = list.limit,
+            .lacks_gone_class = lacks_gone_class(group, &list),
+            .own_count = (int64_t)class_group_size(group),
+            .has_living_class = has_living_class(group),
+        };
+        keep_for_peer(survey, group, &peer->facts);
+        note_lacking(group, slice_text(peer->name), peer->facts.lacks_feature ? NULL : &list);
+    }
     arena_done(&arena);
-    finish_step(survey, !e);
+    finish_step(survey, true);
     err_drop(e, "the next survey asks the broker again");
 }
 

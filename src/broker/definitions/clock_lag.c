@@ -4,6 +4,7 @@
 
 #include "base/clamped.h"
 #include "broker/cluster_client.h"
+#include "broker/definitions/deletion_rule.h"
 #include "broker/replicated/replicated.h"
 #include "codec/body/body_definitions.h"
 #include "codec/body/body_host.h"
@@ -136,14 +137,18 @@ void clock_lag_step(struct broker_definitions *d, const struct definitions_statu
     uint8_t value[8];
     if (!replicated_is_on(d->broker) || d->stage <= STAGE_NEW) return;
     if (definitions_now(d) >= clock->next_reads_ms) read_clocks(d);
-    int64_t lag_ms = measure_lag(d, status->last_stamp);
-    bool is_behind =
-        status->state != DEFINITIONS_CURRENT || d->kinds[KIND_INDEX_topic].pending.count;
-    if (lag_ms >= clock->lag_ms || is_behind || !clock->held_until_ms)
-        clock->held_until_ms = definitions_now(d) + HOLD_MS;
-    if (lag_ms <= clock->lag_ms && definitions_now(d) < clock->held_until_ms) return;
-    clock->lag_ms = lag_ms;
+    struct lag_facts facts = {
+        .measured_ms = measure_lag(d, status->last_stamp),
+        .saved_ms = clock->lag_ms,
+        .is_applied = late_deletion_is_applied(d, status),
+        .has_hold = clock->held_until_ms,
+        .is_hold_over = definitions_now(d) >= clock->held_until_ms,
+    };
+    enum lag_action action = deletion_rule_update_lag(&facts);
+    if (action == LAG_WAIT) return;
     clock->held_until_ms = definitions_now(d) + HOLD_MS;
+    if (action == LAG_RENEW_HOLD) return;
+    clock->lag_ms = facts.measured_ms;
     saved_copy_note(d, clock_lag_entry(d, value));
 }
 

@@ -1,25 +1,17 @@
-/* A group that learns of a topic's deletion late may have acknowledged messages for its successor.
- * This decides whether the topic's queues may still go (BD8).
+/* Gathers the facts for deletion_rule.c, and carries out its decision about a deleted topic (BD8).
  *
- * Whatever the clocks say, a message may be the successor's if the leader accepted it no earlier
- * than 10 s before the copy was last current. All messages may be if an earlier leader has saved
- * that it was cut off from etcd. If the group has such a message and sees only a tombstone, it
- * first has etcd confirm that there is no successor. It refuses sends to the topic from before that
- * request until the answer. If the request fails, it accepts them again, and starts over when etcd
- * answers.
+ * While etcd confirms that a tombstone has no successor, the group refuses sends to the topic, from
+ * before that request until the answer. If the request fails, it accepts them again, and starts
+ * over when etcd answers.
  */
 #include "broker/definitions/state.h"
 
-#include "base/clamped.h"
 #include "base/log.h"
+#include "broker/definitions/deletion_rule.h"
 #include "broker/replicated/deletions.h"
 
+#include <assert.h>
 #include <stdio.h>
-
-enum {
-    CLOCK_MARGIN_MS = 5000,
-    WATCH_LAG_MAX_MS = 10000, /* A watch's probes end a connection that is slower. */
-};
 
 /* --- the topic's last message --- */
 
@@ -53,7 +45,7 @@ static bool find_last_message(struct broker_definitions *d, const struct topic_c
     return true;
 }
 
-/* --- asking etcd: a delayed watch shows a tombstone before it shows the successor --- */
+/* --- asking etcd --- */
 
 static err_t change_nothing(void *ctx, const struct definition *current,
                             struct definition_draft *draft)
@@ -119,15 +111,23 @@ struct copy_entry late_deletion_entry(const struct broker_definitions *d)
     return (struct copy_entry){COPY_CUT_OFF, SLICE(""), slice_of("1", d->late.is_cut_off)};
 }
 
+bool late_deletion_is_applied(const struct broker_definitions *d,
+                              const struct definitions_status *status)
+{
+    return status->state == DEFINITIONS_CURRENT && !d->kinds[KIND_INDEX_topic].pending.count;
+}
+
 void late_deletion_step(struct broker_definitions *d, const struct definitions_status *status)
 {
     struct late_deletions *late = &d->late;
     /* The age of a copy that this leader has never brought up to date counts from its start. */
     late->was_current |= status->state == DEFINITIONS_CURRENT;
-    bool is_outdated = status->age_ms >= CUT_OFF_MS || !late->was_current;
-    bool has_caught_up = !is_outdated && status->state == DEFINITIONS_CURRENT &&
-                         !d->kinds[KIND_INDEX_topic].pending.count;
-    bool is_cut_off = late->is_cut_off ? !has_caught_up : is_outdated && d->is_serving;
+    bool is_cut_off = deletion_rule_is_cut_off((struct cut_off_facts){
+        .is_cut_off = late->is_cut_off,
+        .is_serving = d->is_serving,
+        .is_outdated = status->age_ms >= CUT_OFF_MS || !late->was_current,
+        .is_applied = late_deletion_is_applied(d, status),
+    });
     if (is_cut_off == late->is_cut_off || !replicated_is_on(d->broker)) return;
     late->is_cut_off = is_cut_off;
     late->was_cut_off = false;
@@ -136,38 +136,30 @@ void late_deletion_step(struct broker_definitions *d, const struct definitions_s
 
 /* --- the decision --- */
 
-/* Returns whether the record may have been in etcd, unseen, at this monotonic time. */
-static bool may_have_missed(const struct deletion_check *check, int64_t time_ms)
-{
-    return time_ms >= 0 && time_ms >= check->current_ms - WATCH_LAG_MAX_MS;
-}
-
-/* Stamps come from another broker's clock. They are the only evidence if the creation did not wait
- * for this group (BD9), or if a restored etcd has hidden the record. */
-static bool is_after_stamps(const struct definition *record, int64_t wall_ms)
-{
-    return wall_ms > record->deleted / STAMPS_PER_MS &&
-           wall_ms >= record->id / STAMPS_PER_MS - CLOCK_MARGIN_MS;
-}
-
 static enum deletion_verdict decide(struct broker_definitions *d, const struct definition *record,
                                     struct deletion_check *check)
 {
     const struct topic *topic = topics_find(d->broker->topics, record->name);
-    int64_t last_ms;
     if (!topic || !replicated_is_on(d->broker)) return DELETION_PROCEEDS;
-    if (!find_last_message(d, &topic->config, &last_ms)) return DELETION_CHECKING;
-    if (last_ms < 0) return DELETION_PROCEEDS;
-    bool may_be_new = d->late.was_cut_off ||
-                      may_have_missed(check, replicated_last_append_ms(d->broker, record->name)) ||
-                      is_after_stamps(record, clamped_plus(last_ms, d->clock.lag_ms));
-    if (!may_be_new) return DELETION_PROCEEDS;
-    if (!definition_is_live(record)) return confirm_tombstone(d, record, check);
+    struct deletion_facts facts = {
+        .has_successor = definition_is_live(record),
+        .was_cut_off = d->late.was_cut_off,
+        .accepted_ms = replicated_last_append_ms(d->broker, record->name),
+        .current_ms = check->current_ms,
+        .lag_ms = d->clock.lag_ms,
+        .deleted_ms = record->deleted / STAMPS_PER_MS,
+        .created_ms = record->id / STAMPS_PER_MS,
+    };
+    if (!find_last_message(d, &topic->config, &facts.stored_ms)) return DELETION_CHECKING;
+    enum queue_fate fate = deletion_rule_decide(&facts);
+    if (fate == QUEUES_GO) return DELETION_PROCEEDS;
+    if (fate == QUEUES_AWAIT_ETCD) return confirm_tombstone(d, record, check);
+    assert(facts.has_successor); /* Queues without a topic would stay for ever. */
     log_warn(
         "definitions.messages_kept topic=\"%.*s\" created_ms=%lld text=\"the topic was deleted "
         "and created again while this group took messages for it, so its older messages and "
         "offsets stay too\"",
-        SLICE_ARG(record->name), (long long)(record->id / STAMPS_PER_MS));
+        SLICE_ARG(record->name), (long long)facts.created_ms);
     return DELETION_SKIPPED;
 }
 

@@ -203,6 +203,10 @@ void late_deletion_check(struct broker_definitions *d, const struct definition *
 void late_deletion_cancel(struct broker_definitions *d, struct slice topic,
                           struct deletion_check *check);
 
+/* Returns whether the copy is current, and the group has applied each change of a topic in it. */
+bool late_deletion_is_applied(const struct broker_definitions *d,
+                              const struct definitions_status *status);
+
 /* Saves whether the group serves on an outdated copy, so that its next leader knows. */
 void late_deletion_step(struct broker_definitions *d, const struct definitions_status *status);
 
