@@ -120,5 +120,6 @@ def security(plan):
     for language in "python", "raw", "node", "java", *plan.pick([], [], ["go", "rust"]):
         yield sdk(plan, "security", f"server:{language}", env=SECURE)
     yield sdk(plan, "security", "proxy:go", env=SECURE)
-    yield plan.suite("security/operation", "security/operation", offline=True)
+    example = ("fetch/python-example",)
+    yield plan.suite("security/operation", "security/operation", needs=example, offline=True)
     yield behaviour(plan, "security", "skylark-secure", cores=0.7)

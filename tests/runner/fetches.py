@@ -60,6 +60,7 @@ def jobs(plan):
     yield maven_tests("java-client-4", "remoting", f"{out}/java4", "-Drocketmq.version=4.9.8")
     yield maven_tests("java-sdk", "grpc", f"-Dbuild.out={ROOT}/build/sdks/java")
     yield fetch("python-sdk", "tests/interop/sdks", plan.server, "prepare", needs=JARS)
+    yield fetch("python-example", "examples/how-to/run", "install")
     yield fetch("promtool", "tools/promtool", "--version")
     for protocol in "remoting", "grpc":
         module = ROOT / "tests/interop" / protocol / "go"
