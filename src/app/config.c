@@ -135,7 +135,8 @@ static void list_row(const struct config_key *k)
 static void markdown_row(const struct config_key *k)
 {
     char range[160];
-    printf("| `%s` | %s | %s | %s | %s | %s | %s |\n", k->name, k->choices[0] ? "choice" : k->type, k->unit, range_text(k, range),
+    printf("| `%s` | %s | %s | %s | %s | %s | %s |\n", k->name, k->choices[0] ? "choice" : k->type, k->unit,
+           strcmp(k->type, "bool") ? range_text(k, range) : "",
            k->default_text[0] ? k->default_text : "", k->live ? "yes" : "no", k->meaning);
 }
 
@@ -147,7 +148,8 @@ static const char *const page_head =
     "`namesrv.conf`, or JSON, like `rmq-proxy.json`. They are UTF-8 and at most 1 MiB. In a\n"
     "properties file `#` starts a comment only at the beginning of a line, and quotes are part\n"
     "of the value. `--set KEY=VALUE` overrides the file. In `skylark server`, write\n"
-    "`namesrv.KEY`, `broker.KEY` or `proxy.KEY` for a key that several roles have.\n\n"
+    "`namesrv.KEY`, `broker.KEY` or `proxy.KEY` for a key that several roles have. A `bool` is\n"
+    "[`true` or `false`](units.md).\n\n"
     "An unknown key is an error that names the most similar known key. Every key of RocketMQ\n"
     "4.2 to 5.5 is known. Keys that have no effect, and keys of another role in a shared file,\n"
     "are logged once (`config.no_effect`).\n\n"
@@ -217,19 +219,31 @@ static void markdown_broker(void)
     }
 }
 
-static void markdown_ignored(bool restricted)
+static void markdown_restricted(void)
 {
     struct config_key k;
     char owners[64];
-    if (restricted) printf("\n## Keys of Apache RocketMQ that accept only the values listed\n"
-                           "| key | roles | accepted | other values are refused because |\n| --- | --- | --- | --- |\n");
-    else printf("\n## Keys of Apache RocketMQ that are accepted and have no effect\n| key | roles |\n| --- | --- |\n");
+    printf("\n## Keys of Apache RocketMQ that accept only the values listed\n"
+           "| key | roles | accepted | other values are refused because |\n| --- | --- | --- | --- |\n");
     for (size_t at = 0; config_next_key(&at, &k);) {
         const char *accepted, *reason = config_restriction(k.owner, slice_text(k.name), &accepted);
-        if (!k.ignored || restricted != !!reason) continue;
-        printf("| `%s` | %s |", k.name, owners_text(k.owner, owners));
-        if (reason) printf(" %s | %s |", accepted[0] ? accepted : "empty", reason);
-        putchar('\n');
+        if (!k.ignored || !reason) continue;
+        printf("| `%s` | %s | %s | %s |\n", k.name, owners_text(k.owner, owners),
+               accepted[0] ? accepted : "empty", reason);
+    }
+}
+
+/* Each role has its own table. */
+static void markdown_ignored(void)
+{
+    struct config_key k;
+    printf("\n## Keys of Apache RocketMQ that are accepted and have no effect\n");
+    for (int i = 1; i < ROLES; i++) {
+        printf("\n| key of the role %s |\n| --- |\n", roles[i].name);
+        for (size_t at = 0; config_next_key(&at, &k);) {
+            const char *accepted, *reason = config_restriction(k.owner, slice_text(k.name), &accepted);
+            if (k.ignored && !reason && k.owner & roles[i].owner) printf("| `%s` |\n", k.name);
+        }
     }
 }
 
@@ -242,8 +256,8 @@ static int run_list(const struct wanted *w)
         markdown_section(CONFIG_NAMESRV, "Name server");
         markdown_section(CONFIG_PROXY, "Proxy");
         markdown_section(CONFIG_SERVER, "All roles");
-        markdown_ignored(true);
-        markdown_ignored(false);
+        markdown_restricted();
+        markdown_ignored();
         return EXIT_FINE;
     }
     for (size_t at = 0; config_next_key(&at, &k);)
