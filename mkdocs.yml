@@ -101,6 +101,7 @@ nav:
       - Guide: c/guide.md
   - Reference:
       - Configuration: reference/configuration.md
+      - Attributes: reference/attributes.md
       - The command line: reference/command-line.md
       - Commands: reference/admin.md
       - Sizes and durations: reference/units.md

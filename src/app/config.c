@@ -1,5 +1,6 @@
 #include "app/app.h"
 
+#include "app/config_attributes.h"
 #include "app/config_probe.h"
 #include "app/launch/launch.h"
 #include "app/screen.h"
@@ -14,11 +15,12 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { OPTION_FOR = 256, OPTION_ALL, OPTION_MARKDOWN, OPTION_DATA, OPTION_PROBE };
+enum { OPTION_FOR = 256, OPTION_ALL, OPTION_MARKDOWN, OPTION_DATA, OPTION_PROBE, OPTION_ATTRIBUTES };
 
 static const struct option options[] = {
     {"for", required_argument, NULL, OPTION_FOR},
     {"all", no_argument, NULL, OPTION_ALL},
+    {"attributes", no_argument, NULL, OPTION_ATTRIBUTES},
     {"markdown", no_argument, NULL, OPTION_MARKDOWN},
     {"data", required_argument, NULL, OPTION_DATA},
     {"probe", no_argument, NULL, OPTION_PROBE},
@@ -28,7 +30,7 @@ static const struct option options[] = {
 
 struct wanted {
     enum config_owner owner;
-    bool all, markdown, probe, help;
+    bool all, attributes, markdown, probe, help;
     bool java_name;             /* --for mqbroker, mqnamesrv or mqproxy */
     const char *data_directory; /* NULL: not given */
     const char *argument;       /* a key, or a file; NULL: none */
@@ -61,6 +63,7 @@ static err_t read_options(int argc, char **argv, bool argument, struct wanted *o
         if (o == OPTION_FOR) e = read_role(optarg, out);
         else if (o == OPTION_DATA) out->data_directory = optarg;
         else if (o == OPTION_ALL) out->all = true;
+        else if (o == OPTION_ATTRIBUTES) out->attributes = true;
         else if (o == OPTION_MARKDOWN) out->markdown = true;
         else if (o == OPTION_PROBE) out->probe = true;
         else if (o == 'h') out->help = true;
@@ -116,8 +119,11 @@ static int run_explain(const struct wanted *w)
     int found = 0;
     for (size_t at = 0; config_next_key(&at, &k);)
         if (k.owner & w->owner && !strcmp(k.name, w->argument)) explain(&k), found++;
-    if (found) return EXIT_FINE;
-    const char *nearest = config_nearest(slice_text(w->argument), w->owner);
+    if (found || config_attributes_explain(w->argument)) return EXIT_FINE;
+    struct nearest_name similar = {.given = slice_text(w->argument)};
+    nearest_name_offer(&similar, config_nearest(similar.given, w->owner));
+    config_attributes_suggest(&similar);
+    const char *nearest = similar.name;
     screen_print_line(stderr, 0, "skylark config explain: unknown key %s%s%s%s", w->argument, nearest ? "; did you mean " : "", nearest ? nearest : "", nearest ? "?" : "");
     return EXIT_FAILED;
 }
@@ -250,6 +256,11 @@ static void markdown_ignored(void)
 static int run_list(const struct wanted *w)
 {
     struct config_key k;
+    if (w->attributes) {
+        if (w->markdown) config_attributes_print_page();
+        else config_attributes_list();
+        return EXIT_FINE;
+    }
     if (w->markdown) {
         fputs(page_head, stdout);
         markdown_broker();
@@ -332,18 +343,19 @@ static const struct {
     int (*run)(const struct wanted *w);
 } commands[] = {
     {"list", "List all keys with their types, defaults and descriptions.",
-     "usage: skylark config list [--for ROLE] [--all] [--markdown]\n\n"
+     "usage: skylark config list [--for ROLE] [--all] [--attributes] [--markdown]\n\n"
      "List each key with its type, unit, default and description. Keys marked (live) can be\n"
      "changed without a restart.\n\n"
-     "  --for ROLE   Only the keys of broker, namesrv or proxy. Default: server (all keys).\n"
-     "  --all        Include Apache RocketMQ keys that are accepted but have no effect.\n"
-     "  --markdown   Print the reference page docs/reference/configuration.md.\n\n"
+     "  --for ROLE     Only the keys of broker, namesrv or proxy. Default: server (all keys).\n"
+     "  --all          Include Apache RocketMQ keys that are accepted but have no effect.\n"
+     "  --attributes   List the attributes of topics and consumer groups instead.\n"
+     "  --markdown     Print the list as its page in docs/reference.\n\n"
      "Examples:\n  skylark config list --for proxy\n", false, run_list},
-    {"explain", "Describe one key.",
+    {"explain", "Describe one key, or an attribute of topics or groups.",
      "usage: skylark config explain KEY [--for ROLE]\n\n"
      "Show a key's description, type, values and default, and whether changing it needs a\n"
-     "restart.\n\n"
-     "Examples:\n  skylark config explain flushDiskType\n\n"
+     "restart. KEY can also be an attribute of topics or consumer groups.\n\n"
+     "Examples:\n  skylark config explain flushDiskType\n  skylark config explain dedup.window\n\n"
      "Exit status: 0 success, 1 unknown key.\n", true, run_explain},
     {"check", "Check a configuration file.",
      "usage: skylark config check FILE [--for ROLE] [--data DIR] [--probe]\n\n"

@@ -22,3 +22,13 @@ size_t edit_distance(struct slice a, struct slice b)
     }
     return row[b.n];
 }
+
+void nearest_name_offer(struct nearest_name *nearest, const char *name)
+{
+    if (!name) return;
+    size_t distance = edit_distance(nearest->given, slice_text(name));
+    if (distance > 2 + nearest->given.n / 4) return;
+    if (nearest->name && distance >= nearest->distance) return;
+    nearest->name = name;
+    nearest->distance = distance;
+}

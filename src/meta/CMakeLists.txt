@@ -1,6 +1,7 @@
 room(meta
   SOURCES
     attributes.c
+    attributes_catalog.c
     delay_offsets.c
     exclusions.c
     flat_rows.c
@@ -25,6 +26,7 @@ room(meta
     topics.c
     topics_file.c
   TESTS
+    attributes_catalog_test.c
     exclusions_test.c
     flat_rows_test.c
     golden_test.c

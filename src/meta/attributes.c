@@ -1,91 +1,13 @@
 #include "meta/attributes.h"
 
 #include "base/text.h"
-#include "base/units.h"
 #include "codec/body/body_topic_restore.h"
-#include "codec/dedup.h"
-#include "codec/transaction_owner.h"
+#include "meta/attributes_catalog.h"
 #include "meta/exclusions.h"
 
-enum { MONTH_MINUTES = 30 * 24 * 60 };
+#include <strings.h>
 
-/* What a value has to be: one of a set, a number within limits, a positive number or -1, "true" or "false", or any text. */
-enum value_kind { ONE_OF, NUMBER, LIMIT, TRUTH, TEXT };
-
-struct rule {
-    const char *key;
-    bool changeable;             /* later, too */
-    enum value_kind kind;
-    const char *values;          /* ONE_OF: in the original's order */
-    int64_t least, most;         /* NUMBER */
-    enum amount_unit unit;       /* NUMBER, LIMIT */
-};
-
-static const struct rule topic_rules[] = {
-    {"queue.type", false, ONE_OF, "BatchCQ, SimpleCQ", 0, 0, UNIT_NONE},
-    {"cleanup.policy", false, ONE_OF, "COMPACTION, DELETE", 0, 0, UNIT_NONE},
-    {ATTRIBUTE_DEDUP_WINDOW, true, NUMBER, NULL, 0, DEDUP_WINDOW_MAX_S, UNIT_SECONDS},
-    {"lite.topic.expiration", true, NUMBER, NULL, -1, MONTH_MINUTES, UNIT_MINUTES},
-    {"message.type", true, ONE_OF, "UNSPECIFIED, MIXED, TRANSACTION, PRIORITY, FIFO, DELAY, LITE, NORMAL", 0, 0, UNIT_NONE},
-    {"order.when.absent", true, ONE_OF, "wait, reroute", 0, 0, UNIT_NONE},
-    {"reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
-    {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
-    {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
-    {ATTRIBUTE_RESTORED_WAITING, true, ONE_OF, "true", 0, 0, UNIT_NONE},
-    {ATTRIBUTE_RESTORING, true, TEXT, NULL, 0, 0, UNIT_NONE},
-    {ATTRIBUTE_OWNER_ONLY, true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
-};
-
-static const struct rule group_rules[] = {
-    {"allocation.strategy", true, ONE_OF, "client, sticky", 0, 0, UNIT_NONE},
-    {"dlq.reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
-    {"dlq.reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
-    {"dlq.reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
-    {EXCLUSION_PREFIX, true, NUMBER, NULL, 0, INT64_MAX, UNIT_NONE},   /* and a client id */
-    {"lite.bind.topic", true, TEXT, NULL, 0, 0, UNIT_NONE},
-    {"lite.sub.client.max.event.cnt", true, NUMBER, NULL, 10, INT64_MAX, UNIT_NONE},
-    {"lite.sub.client.quota", true, NUMBER, NULL, -1, INT64_MAX, UNIT_NONE},
-    {"lite.sub.model", true, ONE_OF, "Shared, Exclusive", 0, 0, UNIT_NONE},
-    {"lite.sub.reset.offset.exclusive", true, TRUTH, NULL, 0, 0, UNIT_NONE},
-    {"lite.sub.reset.offset.unsubscribe", true, TRUTH, NULL, 0, 0, UNIT_NONE},
-    {"lite.sub.wildcard", true, TEXT, NULL, 0, 0, UNIT_NONE},
-    {"priority.factor", true, NUMBER, NULL, 0, 100, UNIT_NONE},
-    {"subscription.consistency", true, ONE_OF, "warn, reject, isolate, share", 0, 0, UNIT_NONE},
-    {"subscription.heir", true, ONE_OF, "oldest, none", 0, 0, UNIT_NONE},
-};
-
-static const struct rule_set {
-    const struct rule *rules;
-    size_t count;
-} rule_sets[] = {
-    [ATTRIBUTES_OF_TOPIC] = {topic_rules, sizeof topic_rules / sizeof *topic_rules},
-    [ATTRIBUTES_OF_GROUP] = {group_rules, sizeof group_rules / sizeof *group_rules},
-};
-
-/* Words that stand for a number, also in the keys that start with "dlq.". */
-static const struct {
-    const char *key, *word, *value;
-} words[] = {
-    {"reserve.time", "forever", RESERVE_TIME_FOREVER},
-    {"reserve.time", "default", "-1"},
-    {"reserve.bytes", "none", "-1"},
-    {"reserve.bytes", "unlimited", "-1"},
-};
-
-static const struct rule *find_rule(const struct rule_set *set, struct slice key)
-{
-    if (exclusion_is_key(key)) key = SLICE(EXCLUSION_PREFIX);
-    for (size_t i = 0; i < set->count; i++)
-        if (slice_eq(key, slice_text(set->rules[i].key))) return &set->rules[i];
-    return NULL;
-}
-
-static bool is_boolean(const struct rule *rule)
-{
-    return rule->kind == TRUTH || (rule->kind == ONE_OF && !strcmp(rule->values, "true, false"));
-}
-
-static bool has_spellings(const struct rule *rule) { return rule && (rule->unit != UNIT_NONE || is_boolean(rule)); }
+static bool has_spellings(const struct attribute_row *rule) { return rule && (rule->unit != UNIT_NONE || attribute_row_is_boolean(rule)); }
 
 static struct pair *find(const struct attributes *a, struct slice key)
 {
@@ -110,7 +32,7 @@ static err_t parse_one(struct slice part, struct arena *arena, struct attributes
     if (contains(part, '=')) {
         slice_split(&rest, '=', &key);
         slice_split(&rest, '=', &value);
-        if (!contains(key, '+') && !find_rule(&rule_sets[ATTRIBUTES_OF_TOPIC], key))
+        if (!contains(key, '+') && !attribute_row_find(ATTRIBUTES_OF_TOPIC, key))
             return err_new(ERR_REFUSED, "add/alter attribute format is wrong: %.*s", SLICE_ARG(key));
         if (!value.n)
             return err_new(ERR_REFUSED,
@@ -144,51 +66,52 @@ static bool in_values(const char *values, struct slice value)
     return false;
 }
 
-static err_t check_number(const struct rule *rule, struct slice value)
+static err_t check_number(const struct attribute_row *rule, struct slice value)
 {
     int64_t number;
     if (!slice_to_i64(value, &number)) return err_new(ERR_REFUSED, "For input string: \"%.*s\"", SLICE_ARG(value));
-    if (number >= rule->least && number <= rule->most) return NULL;
-    return err_new(ERR_REFUSED, "value is not in range(%lld, %lld)", (long long)rule->least, (long long)rule->most);
+    if (number >= rule->min && number <= rule->max) return NULL;
+    return err_new(ERR_REFUSED, "value is not in range(%lld, %lld)", (long long)rule->min, (long long)rule->max);
 }
 
-static err_t check_limit(const struct rule *rule, struct slice value)
+static err_t check_limit(const struct attribute_row *rule, struct slice value)
 {
     int64_t number;
     if (slice_to_i64(value, &number) && (number > 0 || number == -1)) return NULL;
     return err_new(ERR_REFUSED, "%s must be a positive whole number, or -1 for no limit, not \"%.*s\"", rule->key, SLICE_ARG(value));
 }
 
-static err_t check_value(const struct rule *rule, struct slice value)
+static err_t check_value(const struct attribute_row *rule, struct slice value)
 {
-    switch (rule->kind) {
-    case ONE_OF:
-        if (in_values(rule->values, value)) return NULL;
-        return err_new(ERR_REFUSED, "value is not in set: [%s]", rule->values);
-    case NUMBER: return check_number(rule, value);
-    case LIMIT: return check_limit(rule, value);
-    case TRUTH:
+    switch (rule->type) {
+    case TYPE_CHOICE:
+        if (in_values(rule->choices, value)) return NULL;
+        return err_new(ERR_REFUSED, "value is not in set: [%s]", rule->choices);
+    case TYPE_NUMBER: return check_number(rule, value);
+    case TYPE_LIMIT: return check_limit(rule, value);
+    case TYPE_BOOLEAN:
         if (text_eq_nocase(value, "true") || text_eq_nocase(value, "false")) return NULL;
         return err_new(ERR_REFUSED, "boolean attribute format is wrong.");
-    case TEXT: break;
+    case TYPE_TEXT: break;
     }
     return NULL;
 }
 
 /* Returns p NULL if the text is not of the rule's kind. The result may lie in `digits`. */
-static struct slice convert(const struct rule *rule, struct slice text, uint8_t digits[static I64_TEXT_MAX])
+static struct slice convert(const struct attribute_row *rule, struct slice text, uint8_t digits[static I64_TEXT_MAX])
 {
     const struct slice none = {NULL, 0};
     int64_t number;
     bool is_on;
-    if (is_boolean(rule)) return boolean_parse(text, &is_on) ? slice_text(is_on ? "true" : "false") : none;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strstr(rule->key, words[i].key) && text_eq_nocase(text, words[i].word)) return slice_text(words[i].value);
+    if (attribute_row_is_boolean(rule)) return boolean_parse(text, &is_on) ? slice_text(is_on ? "true" : "false") : none;
+    struct pair word;
+    for (size_t at = 0; attribute_row_next_word(rule, &at, &word);)
+        if (text.n == word.key.n && !strncasecmp((const char *)text.p, (const char *)word.key.p, text.n)) return word.value;
     if (!amount_parse(text, rule->unit, &number)) return none;
     return slice_of(digits, (size_t)(put_i64_text(digits, number) - digits));
 }
 
-static bool is_valid(const struct rule *rule, struct slice value)
+static bool is_valid(const struct attribute_row *rule, struct slice value)
 {
     err_t e = check_value(rule, value);
     if (!e) return true;
@@ -197,7 +120,7 @@ static bool is_valid(const struct rule *rule, struct slice value)
 }
 
 /* A text that needs no conversion, or has none, is returned as it is. `rule` may be NULL. */
-static struct slice stored_form(const struct rule *rule, struct slice text, struct arena *arena)
+static struct slice stored_form(const struct attribute_row *rule, struct slice text, struct arena *arena)
 {
     uint8_t digits[I64_TEXT_MAX];
     if (!has_spellings(rule) || is_valid(rule, text)) return text;
@@ -205,15 +128,16 @@ static struct slice stored_form(const struct rule *rule, struct slice text, stru
     return value.p ? value : text;
 }
 
-static err_t explain_syntax(const struct rule *rule, struct slice text)
+static err_t explain_syntax(const struct attribute_row *rule, struct slice text)
 {
     struct buf syntax = BUF_EMPTY;
-    buf_put_text(&syntax, is_boolean(rule) ? "true or false" : amount_syntax(rule->unit));
-    if (rule->kind == LIMIT) buf_put_text(&syntax, ", above 0");
-    if (rule->kind == NUMBER && rule->most < INT64_MAX)
-        buf_printf(&syntax, ", from %lld to %lld", (long long)rule->least, (long long)rule->most);
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strstr(rule->key, words[i].key)) buf_printf(&syntax, ", or \"%s\"", words[i].word);
+    buf_put_text(&syntax, attribute_row_is_boolean(rule) ? "true or false" : amount_syntax(rule->unit));
+    if (rule->type == TYPE_LIMIT) buf_put_text(&syntax, ", above 0");
+    if (rule->type == TYPE_NUMBER && rule->max < INT64_MAX)
+        buf_printf(&syntax, ", from %lld to %lld", (long long)rule->min, (long long)rule->max);
+    struct pair word;
+    for (size_t at = 0; attribute_row_next_word(rule, &at, &word);)
+        buf_printf(&syntax, ", or \"%.*s\"", SLICE_ARG(word.key));
     err_t e = err_new(ERR_REFUSED, "%s must be %.*s; not \"%.*s\"", rule->key, SLICE_ARG(buf_slice(&syntax)), SLICE_ARG(text));
     buf_done(&syntax);
     return e;
@@ -221,7 +145,7 @@ static err_t explain_syntax(const struct rule *rule, struct slice text)
 
 err_t attribute_value_parse(enum attributes_of of, struct pair given, struct arena *arena, struct slice *out)
 {
-    const struct rule *rule = find_rule(&rule_sets[of], given.key);
+    const struct attribute_row *rule = attribute_row_find(of, given.key);
     struct slice value = stored_form(rule, given.value, arena);
     if (has_spellings(rule) && !is_valid(rule, value)) return explain_syntax(rule, given.value);
     *out = value;
@@ -259,28 +183,36 @@ err_t attribute_edits_rewrite(enum attributes_of of, struct slice text, struct a
     return e;
 }
 
+/* The text begins as Apache RocketMQ's does. */
+static err_t refuse_unknown(enum attributes_of of, struct slice key)
+{
+    const char *nearest = attribute_nearest(of, key);
+    if (nearest) return err_new(ERR_REFUSED, "unsupported key: %.*s; did you mean %s?", SLICE_ARG(key), nearest);
+    return err_new(ERR_REFUSED, "unsupported key: %.*s", SLICE_ARG(key));
+}
+
 /* One edit against the topic or group as it is. */
-static err_t check_edit(const struct rule_set *set, const struct attributes *now, struct slice key, bool removes, struct slice value)
+static err_t check_edit(enum attributes_of of, const struct attributes *now, struct slice key, bool removes, struct slice value)
 {
     bool there = find(now, key);
     if (!now && removes)
         return err_new(ERR_REFUSED, "only add attribute is supported while creating topic. key: %.*s", SLICE_ARG(key));
     if (removes && !there) return err_new(ERR_REFUSED, "attempt to delete a nonexistent key: %.*s", SLICE_ARG(key));
-    const struct rule *rule = find_rule(set, key);
-    if (!rule) return err_new(ERR_REFUSED, "unsupported key: %.*s", SLICE_ARG(key));
+    const struct attribute_row *rule = attribute_row_find(of, key);
+    if (!rule) return refuse_unknown(of, key);
     if (now && !removes && slice_eq(key, SLICE(ATTRIBUTE_RESTORING))) {
         int32_t step = there ? restore_marker_step(find(now, key)->value) : RESTORE_NONE;
         if (restore_marker_step(value) < (step ? step : RESTORE_PLAN) || restore_marker_step(value) > step + 1)
             return err_new(ERR_REFUSED, "the topic is not at this step of a restore; only 'skylark admin topic restore' sets that attribute");
     }
-    if (there && !rule->changeable)
+    if (there && rule->changes == CHANGES_FIXED)
         return err_new(ERR_REFUSED, "attempt to update an unchangeable attribute. key: %.*s", SLICE_ARG(key));
     return removes ? NULL : check_value(rule, value);
 }
 
 static struct slice real_key(struct slice signed_key) { return slice_skip(signed_key, 1); }
 
-static err_t check_edits(const struct rule_set *set, const struct attributes *now, const struct attributes *edits)
+static err_t check_edits(enum attributes_of of, const struct attributes *now, const struct attributes *edits)
 {
     for (size_t i = 0; i < edits->pairs.count; i++) {
         struct slice sign = edits->pairs.items[i].key, key = real_key(sign);
@@ -289,7 +221,7 @@ static err_t check_edits(const struct rule_set *set, const struct attributes *no
             if (slice_eq(real_key(edits->pairs.items[k].key), key))
                 return err_new(ERR_REFUSED, "alter duplication key. key: %.*s", SLICE_ARG(key));
         if (sign.p[0] != '+' && sign.p[0] != '-') return err_new(ERR_REFUSED, "wrong format key: %.*s", SLICE_ARG(sign));
-        err_t e = check_edit(set, now, key, sign.p[0] == '-', edits->pairs.items[i].value);
+        err_t e = check_edit(of, now, key, sign.p[0] == '-', edits->pairs.items[i].value);
         if (e) return e;
     }
     return NULL;
@@ -303,14 +235,14 @@ static bool edited(const struct attributes *edits, struct slice key)
 }
 
 /* Converts the values, and leaves out what a tool has read and written back unchanged. */
-static err_t prepare_edits(const struct rule_set *set, const struct attributes *now, const struct attributes *edits, struct arena *arena,
+static err_t prepare_edits(enum attributes_of of, const struct attributes *now, const struct attributes *edits, struct arena *arena,
                            struct attributes *out)
 {
     err_t e = NULL;
     for (size_t i = 0; !e && i < edits->pairs.count; i++) {
         const struct pair *edit = &edits->pairs.items[i], *there = find(now, edit->key);
         if (there && slice_eq(there->value, edit->value)) continue;
-        e = add(out, edit->key, stored_form(find_rule(set, real_key(edit->key)), edit->value, arena), arena);
+        e = add(out, edit->key, stored_form(attribute_row_find(of, real_key(edit->key)), edit->value, arena), arena);
     }
     return e;
 }
@@ -327,9 +259,9 @@ err_t attributes_edit(enum attributes_of of, const struct attributes *now, const
                       struct attributes *out)
 {
     struct attributes result = {{NULL, 0}}, prepared = {{NULL, 0}};
-    err_t e = prepare_edits(&rule_sets[of], now, edits, arena, &prepared);
+    err_t e = prepare_edits(of, now, edits, arena, &prepared);
     edits = &prepared;
-    if (!e) e = check_edits(&rule_sets[of], now, edits);
+    if (!e) e = check_edits(of, now, edits);
     for (size_t i = 0; !e && now && i < now->pairs.count; i++) {
         struct pair *p = &now->pairs.items[i];
         if (!edited(edits, p->key)) e = add(&result, p->key, p->value, arena);
@@ -343,11 +275,11 @@ err_t attributes_edit(enum attributes_of of, const struct attributes *now, const
     return e;
 }
 
-static bool is_reflected(const struct rule_set *set, const struct attributes *now, const struct pair *edit)
+static bool is_reflected(enum attributes_of of, const struct attributes *now, const struct pair *edit)
 {
     struct slice key = real_key(edit->key);
     const struct pair *there = find(now, key);
-    if (slice_starts(edit->key, SLICE("-"))) return !there && find_rule(set, key);
+    if (slice_starts(edit->key, SLICE("-"))) return !there && attribute_row_find(of, key);
     return slice_starts(edit->key, SLICE("+")) && there && slice_eq(there->value, edit->value);
 }
 
@@ -357,7 +289,7 @@ struct attributes attribute_edits_pending(enum attributes_of of, const struct at
     struct attributes pending = {{arena_take(arena, (edits->pairs.count + 1) * sizeof(struct pair)), 0}};
     for (size_t i = 0; i < edits->pairs.count; i++) {
         const struct pair *edit = &edits->pairs.items[i];
-        if (!is_reflected(&rule_sets[of], now, edit)) pending.pairs.items[pending.pairs.count++] = *edit;
+        if (!is_reflected(of, now, edit)) pending.pairs.items[pending.pairs.count++] = *edit;
     }
     return pending;
 }

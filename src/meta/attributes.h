@@ -13,9 +13,6 @@ struct attributes {
     BEAN_LIST(struct pair) pairs;
 };
 
-/* The stored value of reserve.time=forever, in hours. */
-#define RESERVE_TIME_FOREVER "2147483647"
-
 /* Converts a value as users write it ("30d", "10GiB", "yes", "forever") to the form that is stored,
  * which every release and Apache RocketMQ read. The key has no sign. Values that are no amounts or
  * booleans, and those of unknown keys, are returned unchecked. An error names the key and its syntax. */

@@ -15,6 +15,7 @@ BINARY = sys.argv[1]
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 __all__ = ["tells_operators_how_it_is_doing_by_pages_and_signs_of_life", "pages_and_files_for_prometheus_pass_its_own_checker", "a_port_of_pages_that_is_taken_is_named",
            "names_of_metrics_in_the_documentation_and_the_dashboard_are_those_that_are_served", "lists_explains_and_checks_configuration_keys",
+           "lists_and_explains_attributes",
            "sends_metrics_to_a_collector_until_the_end_and_tells_once_that_it_is_away", "logs_metrics_and_names_a_target_that_is_none", "a_server_whose_requests_must_be_signed_needs_a_user",
            "keeps_what_was_changed_while_running_in_its_file", "a_server_keeps_what_was_changed_beside_its_data_and_says_so",
            "keeps_changes_beside_its_data_when_its_file_may_not_be_written"]
@@ -228,6 +229,17 @@ def lists_explains_and_checks_configuration_keys(folder):
         status, out, _ = run("config", command, "--help")
         assert status == 0 and f"usage: skylark config {command}" in out and "Examples:" in out, out
         assert run("config", command, "a", "b")[0] == 2 and f"  {command} " in run("config", "--help")[1]
+
+
+def lists_and_explains_attributes(folder):
+    status, out, _ = run("config", "explain", "dedup.window")
+    assert status == 0 and "0 to 3600 seconds" in out and "topic update NAME --attributes +dedup.window=" in out, out
+    assert "never, once it is set" in run("config", "explain", "queue.type")[1]
+    assert "(group attribute)" in run("config", "explain", "excluded.10.0.0.1@77")[1]
+    status, _, err = run("config", "explain", "lite.sub.wildcards")
+    assert status == 1 and "did you mean lite.sub.wildcard?" in err, err
+    status, out, _ = run("config", "list", "--attributes")
+    assert status == 0 and "-1 or more hours, forever, default" in out and "fileReservedTime" not in out, out
 
 
 def slow_request_ms(caller):

@@ -181,23 +181,14 @@ enum config_owner config_owners(struct slice key)
 
 /* --- the nearest known name --- */
 
-static void keep_nearest(struct slice key, const char *name, size_t *best, const char **nearest)
-{
-    size_t d = edit_distance(key, slice_text(name));
-    if (d >= *best) return;
-    *best = d;
-    *nearest = name;
-}
-
 const char *config_nearest(struct slice key, enum config_owner owner)
 {
-    size_t best = SIZE_MAX;
-    const char *nearest = NULL;
+    struct nearest_name nearest = {.given = key};
     for (size_t i = 0; i < ROWS; i++)
-        if (rows[i].owner & owner) keep_nearest(key, rows[i].name, &best, &nearest);
+        if (rows[i].owner & owner) nearest_name_offer(&nearest, rows[i].name);
     for (size_t i = 0; i < IGNORED_ROWS; i++)
-        if (ignored_rows[i].owner & owner) keep_nearest(key, ignored_rows[i].name, &best, &nearest);
-    return nearest && best <= 2 + key.n / 4 ? nearest : NULL;
+        if (ignored_rows[i].owner & owner) nearest_name_offer(&nearest, ignored_rows[i].name);
+    return nearest.name;
 }
 
 static err_t unknown(struct slice key, enum config_owner owner)
