@@ -47,7 +47,7 @@ struct store_options broker_store_options(const struct broker_options *options)
         .sync_timeout_ms = cfg->store.sync_timeout_ms,
         .flush_interval_ms = cfg->store.flush_log_ms,
         .queue_flush_interval_ms = cfg->store.flush_queue_ms,
-        /* intake_check_size() applies maxMessageSize */
+        /* admit_size() applies maxMessageSize */
         .max_message_bytes = CONFIG_MESSAGE_MAX_BYTES,
         /* shards share the page cache */
         .recent_percent = (cfg->store.memory_ratio + cfg->broker.shards - 1) / cfg->broker.shards,

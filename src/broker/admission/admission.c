@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-enum cell { YES, GATE, ROUTE, OWN, DONE, SEND, OWED, NO };
+enum cell { YES, EACH, GATE, ROUTE, OWN, DONE, SEND, OWED, NO };
 enum stage { BROKER, TOPIC, MESSAGE };
 enum scope { ALL_TOPICS, ONE_TOPIC };
 
@@ -24,10 +24,12 @@ static const uint8_t cells[][ADMISSION_CHECKS] = {
 #include "broker/admission/origins.def"
 
 #define YES an_indirect_origin_cannot_run_a_check
+#define EACH YES
 #define ORIGIN(name, ...)
 #define INDIRECT REQUIRE_COLUMNS
 #include "broker/admission/origins.def"
 #undef YES
+#undef EACH
 
 /* With a constant stage, the compiler keeps only direct calls of that stage's checks. */
 static inline __attribute__((always_inline)) err_t run_stage(struct admission *a, enum stage wanted)
@@ -65,6 +67,14 @@ err_t admission_check(struct admission *a)
     err_t e = admission_check_broker(a);
     if (!e) e = admission_check_topic(a);
     return e ? e : admission_check_message(a);
+}
+
+err_t admission_check_size(struct admission *a, size_t body_bytes)
+{
+    a->body_bytes = body_bytes;
+    err_t e = admit_size(a);
+    if (rarely(e)) a->failed = CHECK_size;
+    return e;
 }
 
 static bool hold_call(const struct admission *a)

@@ -46,6 +46,9 @@ err_t admission_check_broker(struct admission *a) MUST_CHECK;
 err_t admission_check_topic(struct admission *a) MUST_CHECK;
 err_t admission_check_message(struct admission *a) MUST_CHECK;
 
+/* Runs the check of size for one message of a batch (EACH in origins.def). */
+err_t admission_check_size(struct admission *a, size_t body_bytes) MUST_CHECK;
+
 /* Returns whether the result `e` only says that the topic or its cut is not saved yet. It then
  * takes `e` and a->call, which begins again when that is saved. */
 bool admission_defer_call(const struct admission *a, err_t e);

@@ -338,9 +338,22 @@ void advise_key(const struct advice *advice)
     REMEDY(advice, "Set both to true on every broker and replica; enableLmq needs a restart");
 }
 
+RARE_PATH static err_t refuse_size(size_t body_bytes, int32_t limit)
+{
+    return err_new(ERR_MESSAGE_ILLEGAL,
+                   "the message is illegal: its body has %zu bytes, the limit is %d", body_bytes,
+                   limit);
+}
+
+/* All rules on size belong here. a->topic is NULL in the MQTT outbox, and may be in a probe. */
 err_t admit_size(struct admission *a)
 {
-    return intake_check_size(a->broker, a->body_bytes);
+    int32_t limit = a->broker->cfg->store.max_message_bytes;
+    /* A rule's transform has stopped at maxMessageSize. Without one, the body was accepted before,
+     * and must not become a dead letter because that key was lowered since. */
+    if (rarely(a->body_bytes > (size_t)limit) && a->origin != FROM_RULE)
+        return refuse_size(a->body_bytes, limit);
+    return NULL;
 }
 
 void advise_size(const struct advice *advice)

@@ -315,13 +315,6 @@ HOT_PATH void intake_message(struct broker *b, const struct call *call, const st
     *unique_key = out->unique_key;
 }
 
-err_t intake_check_size(const struct broker *b, size_t body_bytes)
-{
-    if (usually(body_bytes <= (size_t)b->cfg->store.max_message_bytes)) return NULL;
-    return err_new(ERR_MESSAGE_ILLEGAL, "the message is illegal: its body has %zu bytes, the limit is %d",
-                   body_bytes, b->cfg->store.max_message_bytes);
-}
-
 static err_t open_intake(struct broker *b)
 {
     feature_intake(b)->process = (uint16_t)process_id();

@@ -29,10 +29,6 @@ err_t intake_check_in_batch(const struct known_properties *p) MUST_CHECK;
 /* A message of a compacted topic has a key: otherwise nobody would ever get it. MESSAGE_ILLEGAL. */
 err_t intake_check_key(const struct topic *topic, const struct known_properties *p) MUST_CHECK;
 
-/* Applies maxMessageSize to a new message. Copies of stored messages, such as retries and delayed
- * messages that are due, are exempt, so that lowering the limit loses none. Errors: MESSAGE_ILLEGAL. */
-err_t intake_check_size(const struct broker *b, size_t body_bytes) MUST_CHECK;
-
 /* The queue of a message of release 5.5 with a priority: the one of that number, or the topic's last. Without one, or when it is one of a
  * transaction, delayed or in order as well, `queue_id`. */
 int32_t intake_priority_queue(const struct known_properties *p, const struct topic *topic, int32_t queue_id);

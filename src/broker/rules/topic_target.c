@@ -84,8 +84,16 @@ static bool admit_copy(struct rule_delivery *delivery, const struct topic *topic
     const struct bridge_definition *rule =
         b->guard ? bridges_find(b, BRIDGE_RULE, delivery->runner->name) : NULL;
     struct quota_demand quota = {.user = rule ? rule->owner : SLICE("")};
-    err_t e = admission_check(&(struct admission){b, FROM_RULE, .topic = topic, .record = copy,
-                                                  .known = known, .quota = &quota});
+    struct admission a = {
+        .broker = b,
+        .origin = FROM_RULE,
+        .topic = topic,
+        .record = copy,
+        .known = known,
+        .body_bytes = copy->body.n,
+        .quota = &quota,
+    };
+    err_t e = admission_check(&a);
     if (!e) return true;
     if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
         fail_copy(delivery, e);

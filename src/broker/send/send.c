@@ -243,9 +243,11 @@ static err_t check_one_of_batch(const struct send_header *h, const struct topic 
 
 /* The messages of a batch body, each with its own flag, body and properties. Each begins as a copy of the last one that was checked: where
  * their properties differ in the unique key alone, all else that was found in them holds for it too. */
-HOT_PATH static err_t read_batch(const struct broker *b, struct call *call, const struct send_header *h,
-                                 const struct topic *topic, struct buf *messages, bool *has_dedup_id)
+HOT_PATH static err_t read_batch(struct admission *a, struct buf *messages, bool *has_dedup_id)
 {
+    struct call *call = a->call;
+    const struct send_header *h = a->header;
+    const struct topic *topic = a->topic;
     size_t model_at = 0;   /* a place, not a local: that would be put together from registers for each copy, which stalls the processor */
     for (struct slice rest = call->body; rest.n;) {
         size_t at = messages->n;
@@ -260,9 +262,10 @@ HOT_PATH static err_t read_batch(const struct broker *b, struct call *call, cons
         if (!batch_next(&rest, m, &broken))
             return err_new(ERR_MESSAGE_ILLEGAL,
                            "the batch is malformed: its body ends in the middle of a message");
-        if (rarely(m->body.n > (size_t)b->cfg->store.max_message_bytes)) return intake_check_size(b, m->body.n);
+        err_t e = admission_check_size(a, m->body.n);
+        if (rarely(e)) return e;
         if (at && m->body.n && properties_differ_only_in(model->properties, m->properties, &m->unique_key)) continue;
-        err_t e = check_one_of_batch(h, topic, m, has_dedup_id);
+        e = check_one_of_batch(h, topic, m, has_dedup_id);
         if (e) return e;
         model_at = at;
     }
@@ -271,17 +274,17 @@ HOT_PATH static err_t read_batch(const struct broker *b, struct call *call, cons
 }
 
 /* Makes `body` the call's body, with the marks of dedup_mark.h, and reads it. A batch that they might make too large gets none. */
-RARE_PATH static err_t mark_batch(const struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                                  struct buf *messages, struct buf *body)
+RARE_PATH static err_t mark_batch(struct admission *a, struct buf *messages, struct buf *body)
 {
     enum { RECORD_HEAD_BYTES_MAX = 128 };
+    struct call *call = a->call;
     bool has_dedup_id;
-    size_t head_bytes = messages->n / sizeof(struct message) * (RECORD_HEAD_BYTES_MAX + h->topic.n);
+    size_t head_bytes = messages->n / sizeof(struct message) * (RECORD_HEAD_BYTES_MAX + a->header->topic.n);
     dedup_mark_put_batch(call->body, body);
-    if (body->n + head_bytes > (size_t)b->cfg->store.max_message_bytes) return NULL;
+    if (body->n + head_bytes > (size_t)a->broker->cfg->store.max_message_bytes) return NULL;
     call->body = buf_slice(body);
     buf_clear(messages);
-    return read_batch(b, call, h, topic, messages, &has_dedup_id);
+    return read_batch(a, messages, &has_dedup_id);
 }
 
 HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended *appended, size_t count)
@@ -315,13 +318,17 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
 }
 
 /* In a topic of batches the whole body is one record, and has one id. */
-static err_t append_as_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                           const struct known_properties *known, size_t count, struct dedup_send *dedup, int64_t reply_at_ms)
+static err_t append_as_one(struct admission *a, size_t count, struct dedup_send *dedup, int64_t reply_at_ms)
 {
+    struct broker *b = a->broker;
+    struct call *call = a->call;
+    const struct send_header *h = a->header;
+    const struct topic *topic = a->topic;
+    const struct known_properties *known = a->known;
     struct message m;
     err_t e = intake_check(h, known, call->body);
     if (!e) e = intake_check_in_batch(known);
-    if (!e) e = intake_check_size(b, call->body.n);
+    if (!e) e = admission_check_size(a, call->body.n);
     if (e) return e;
     intake_batch(b, call, h, topic, known, count, &m);
     struct pending_send *p = pending_new(b, call, h, known->unique_key, reply_at_ms);
@@ -359,14 +366,14 @@ static err_t send_batch(struct admission *a, struct dedup_send *dedup)
     err_t e = intake_is_half(h, known)
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
-        : read_batch(b, call, h, topic, &messages, &has_dedup_id);
+        : read_batch(a, &messages, &has_dedup_id);
     if (rarely(has_dedup_id)) b->has_stored_dedup_id = true;
-    if (!e && rarely(has_dedup_id)) e = mark_batch(b, call, h, topic, &messages, &marked);
+    if (!e && rarely(has_dedup_id)) e = mark_batch(a, &messages, &marked);
     if (e) goto done;
     struct quota_demand quota = {.cost = cost_of(&messages)};
     if (!admit_message(a, &quota, &e)) goto done;
     bool is_one_record = topic->batches && known->unique_key.n && !mqtt_producers_split(b, call->body);
-    if (is_one_record) e = append_as_one(b, call, h, topic, known, messages.n / sizeof(struct message), dedup, quota.reply_at_ms);
+    if (is_one_record) e = append_as_one(a, messages.n / sizeof(struct message), dedup, quota.reply_at_ms);
     else e = append_batch(b, call, h, known, &messages, dedup, quota.reply_at_ms);
 done:
     buf_done(&messages);

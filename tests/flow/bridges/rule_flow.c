@@ -65,6 +65,17 @@ TEST(rule, a_copy_keeps_what_belongs_to_the_message)
     rule_flow_stop(f, &target);
 }
 
+TEST(rule, a_lower_size_limit_does_not_stop_the_copy_of_an_accepted_message)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    rule_create(f, "r", "{" S_TO_T "}");
+    rule_send(f, "S", 0, "TIMER_DELAY_SEC=5", "accepted");
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "maxMessageSize=7", NULL), 0);
+    sim_run_for(f->sim, 10000);
+    EXPECT_TEXT(rule_bodies(f, "T", 0), "accepted");
+    rule_flow_stop(f, &target);
+}
+
 TEST(rule, a_delayed_message_is_not_delayed_again)
 {
     struct flow *f = rule_flow_start(&target, NULL);

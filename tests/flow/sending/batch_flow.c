@@ -222,6 +222,18 @@ TEST(batch_queue, a_batch_to_another_topic_is_taken_apart)
     flow_stop(f);
 }
 
+TEST(batch_queue, the_size_limit_holds_for_each_message_and_for_a_batch_that_is_one_record)
+{
+    struct flow *f = flow_start((const char *const[]){"maxMessageSize=2", NULL});
+    make_topic(f);
+    EXPECT_EQ(send_batch(f, REQUEST_SEND_BATCH_MESSAGE, 98, 3, "").code, RESPONSE_MESSAGE_ILLEGAL);
+    EXPECT_EQ(send_batch(f, REQUEST_SEND_BATCH_MESSAGE, 98, 2, "UNIQ_KEY=A").code,
+              RESPONSE_MESSAGE_ILLEGAL);
+    EXPECT_EQ(send_batch(f, REQUEST_SEND_BATCH_MESSAGE, 98, 2, "").code, RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_pull(f, "B", 0, 0, "*").max, 2);
+    flow_stop(f);
+}
+
 TEST(batch_queue, what_claims_to_be_a_batch_is_refused)
 {
     struct flow *f = flow_start(NULL);
