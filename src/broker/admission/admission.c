@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-enum cell { YES, EACH, GATE, ROUTE, OWN, DONE, SEND, OWED, NO };
+enum cell { YES, EACH, GATE, ROUTE, OWN_FORM, DONE, SEND, OWED, NO };
 enum stage { BROKER, TOPIC, MESSAGE };
 enum scope { ALL_TOPICS, ONE_TOPIC };
 

@@ -6,7 +6,7 @@
 #include "flow/replication/pair_kit.h"
 
 enum { BUDGET_BYTES = 1 << 30, INVISIBLE_MS = 5000, SETTLE_MS = 20000 };
-enum cell { GATE, OWN, DONE, SEND, OWED };
+enum cell { GATE, OWN_FORM, DONE, SEND, OWED };
 
 static const struct {
     enum cell WEBHOOK[ADMISSION_CHECKS], COMMIT[ADMISSION_CHECKS], DUE_TIMER[ADMISSION_CHECKS],
