@@ -19,7 +19,7 @@ struct command {
     const char *name;
     const char *summary;
     int (*run)(int argc, char **argv);
-    const char *verbs; /* The words that may follow, for completion; NULL if there are none. */
+    const char *verbs; /* The words that may follow, for help and completion; NULL if there are none. */
 };
 
 int cmd_server(int argc, char **argv);

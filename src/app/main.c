@@ -1,6 +1,8 @@
 #include "app/app.h"
 
 #include "admin/admin.h"
+#include "base/help_text.h"
+#include "base/wrap.h"
 #include "cluster_init/cluster_init.h"
 
 #include <stdio.h>
@@ -25,9 +27,9 @@ static const struct command commands[] = {
     {"broker", "Run a broker.", cmd_broker},
     {"proxy", "Run a proxy for gRPC clients.", cmd_proxy},
     {"console", "Serve the browser console and the HTTP API for a cluster.", cmd_console},
-    {"cluster", "Write the files that install a secure cluster: init.", cmd_cluster, "init"},
-    {"config", "List or explain configuration keys, or check a file.", cmd_config, "list explain check"},
-    {"store", "Inspect or repair a broker's store: check, dump, rebuild, stats.", cmd_store,
+    {"cluster", "Write the files that install a secure cluster.", cmd_cluster, "init"},
+    {"config", "Show configuration keys, or check a file.", cmd_config, "list explain check"},
+    {"store", "Inspect, repair or restore a broker's store.", cmd_store,
      "check convert dump rebuild stats take-over rejoin mark-copy abandon-tier pause-retention restore start-empty"},
     {"admin", "Manage and diagnose a running cluster.", cmd_admin},
     {"doctor", "Check a running cluster, and name what needs attention.", cmd_admin_shortcut},
@@ -42,11 +44,27 @@ static const struct command commands[] = {
 };
 enum { COMMANDS = sizeof commands / sizeof *commands };
 
+/* The command's verbs take the place of the summary's full stop. */
+static void print_entry(FILE *to, const struct command *c)
+{
+    struct buf text = BUF_EMPTY, entry = BUF_EMPTY;
+    buf_printf(&text, "%.*s", (int)strlen(c->summary) - 1, c->summary);
+    const char *separator = ":";
+    for (struct slice rest = slice_text(c->verbs), verb; rest.n && slice_split(&rest, ' ', &verb); separator = ",")
+        buf_printf(&text, "%s %.*s", separator, SLICE_ARG(verb));
+    buf_put_u8(&text, '.');
+    buf_printf(&entry, "  %-10s ", c->name);
+    wrap_text(&entry, buf_slice(&text), HELP_COLUMNS, entry.n, entry.n);
+    fwrite(entry.p, 1, entry.n, to);
+    buf_done(&text);
+    buf_done(&entry);
+}
+
 static void usage(FILE *to)
 {
     fputs("Skylark: a message broker compatible with Apache RocketMQ 5.\n\n"
           "usage: skylark COMMAND [options]\n\n", to);
-    for (int i = 0; i < COMMANDS; i++) fprintf(to, "  %-10s %s\n", commands[i].name, commands[i].summary);
+    for (int i = 0; i < COMMANDS; i++) print_entry(to, &commands[i]);
     fputs("\nRun 'skylark COMMAND --help' for details. To begin: skylark server\n", to);
 }
 

@@ -39,6 +39,14 @@ def help_is_an_overview(folder: Path) -> None:
     assert "Did you mean 'skylark admin topic'?" in run_program("topic", "list").stderr
 
 
+def the_first_help_names_every_verb(folder: Path) -> None:
+    text = re.sub(r"\n {3,}", " ", run_program("--help").stdout)
+    assert "restore" in listed_in_help("store")
+    for name in PROGRAMS_WITH_VERBS:
+        [verbs] = re.findall(rf"^  {name} .*: (.*)\.$", text, re.M)
+        assert sorted(verbs.split(", ")) == sorted(listed_in_help(name)), text
+
+
 def every_help_fits_80_columns(folder: Path) -> None:
     lines = [[], ["bench", "mqtt"], *([name] for name in listed_in_help())]
     lines += [[name, verb] for name in ("store", "config") for verb in listed_in_help(name)]
@@ -131,4 +139,5 @@ __all__ = [
     "every_help_fits_80_columns",
     "help_is_an_overview",
     "shells_complete_commands_and_names",
+    "the_first_help_names_every_verb",
 ]
