@@ -81,7 +81,7 @@ static void put_reasons(const struct invocation *in, struct buf *out)
         buf_put_u8(out, '\n');
         struct outcome details;
         outcome_init(&details, admin_arena(in->admin));
-        add_facts(r, !style.width || !has_cause, &details);
+        add_facts(r, shows_all && !has_cause, &details);
         add_copies(r, &details);
         outcome_print(&details, &style, out);
     }

@@ -197,6 +197,8 @@ TEST(findings, why_has_the_command_on_its_own_line_and_facts_and_hints_only_on_r
     advice_expect_gone(t, "maxMessageSize ");
     advice_expect_gone(t, "ifBadBody");
     team_admin(t, "why send T", ADMIN_FINE, "\nmaxMessageSize ");
+    advice_expect_gone(t, "ifBadBody");
+    team_admin(t, "why send T --all", ADMIN_FINE, "ifBadBody");
     team_admin(t, "why send T --json", ADMIN_FINE, "\"ifBadBody\":");
     inspect_run(t, "topic update T --perm R --yes");
     show(t, "why send T", ADMIN_FINE, "  skylark admin topic update T --perm RW\n");

@@ -511,8 +511,8 @@ TEST(refusals, a_topic_without_sends_is_explained)
     access_become(w, "bob");
     world_producer(w, "p", "T");
     run("root", "why send T", "connected: 1. Their SDK itself rejects");
-    run("root", "why send T", "rejects a transactional message with a delay");
-    run("root", "why send T", "ifWrongType");
+    run("root", "why send T --all", "rejects a transactional message with a delay");
+    run("root", "why send T --all", "ifWrongType");
     expect_output("NORMAL, or whose body exceeds 4194304 bytes", true);
     EXPECT_EQ(send_by_grpc("T"), V2_CODE_OK);
     run("root", "why send T", "messages are arriving");
@@ -624,7 +624,7 @@ TEST(refusals, a_refused_consumer_need_not_be_started)
 {
     start();
     run("root", "group create G", "");
-    run("root", "why group G", "has been created before");
+    run("root", "why group G --all", "has been created before");
     expect_output("check its group name", true);
     for (int i = 0; i < 15; i++) {
         signed_code(broker, "ann", REQUEST_PULL_MESSAGE, PULL, "");
@@ -708,7 +708,7 @@ TEST(refusals, a_quiet_broker_is_compared_with_the_others)
     broker = w->brokers[0].caller;
     names = caller_open(w->sim, w->client_loop, "10.0.0.1", 9876);
     run("root", "topic create T --queues 1", "");
-    run("root", "why send T", "properties over 32 KB");
+    run("root", "why send T --all", "properties over 32 KB");
     EXPECT_EQ(send_as("root", "T"), RESPONSE_SUCCESS);
     EXPECT_EQ(send_as("root", "Automatic"), RESPONSE_SUCCESS);
     sim_run_for(w->sim, 25000);
@@ -737,13 +737,13 @@ TEST(refusals, the_advice_raises_the_longest_delay)
 TEST(refusals, causes_in_the_client_are_offered_only_when_they_fit)
 {
     start();
-    run("root", "why send T", "the same instanceName");
+    run("root", "why send T --all", "the same instanceName");
     expect_output("ifNotStarted", true);
     EXPECT_EQ(send_as("bob", "T"), RESPONSE_SUCCESS);
-    run("root", "why send T", "ifOutOfOrder");
+    run("root", "why send T --all", "ifOutOfOrder");
     expect_output("ifNotStarted", false);
     run("root", "topic update T --perm R", "");
-    run("root", "why send T", "obstacle");
+    run("root", "why send T --json", "obstacle");
     expect_output("ifTimeout", false);
     run("root", "group create fresh", "");
     run("root", "topic update T --perm W", "");
@@ -754,6 +754,6 @@ TEST(refusals, causes_in_the_client_are_offered_only_when_they_fit)
     world_consumer(w, "c1", "fresh", "T");
     world_consumer(w, "c2", "fresh", "T");
     sim_run_for(w->sim, 10000);
-    run("root", "why group fresh", "namespace separates nothing");
+    run("root", "why group fresh --all", "namespace separates nothing");
     stop();
 }
