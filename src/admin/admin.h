@@ -95,9 +95,8 @@ struct admin_reason {
     struct admin_broker broker;
     struct why why;
     enum { BROKER_HAS_EXPLAINED, BROKER_IS_DOWN, BROKER_CANNOT_EXPLAIN } absence;
-    /* The parts of why.sentence, if the tool has added to it. Otherwise summary.p is NULL. */
+    /* The broker's own part of why.sentence, if the tool has added to it. Otherwise summary.p is NULL. */
     struct slice summary;
-    BEAN_LIST(struct why_cause) notes;
 };
 
 struct admin_reasons {

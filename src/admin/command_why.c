@@ -47,14 +47,15 @@ static void add_copies(const struct admin_reason *r, struct outcome *out)
 }
 
 /* Lists the causes that the sentence does not state. */
-static void put_causes(const struct why *why, struct buf *out)
+static void put_causes(const struct admin_reason *r, struct buf *out)
 {
+    const struct why *why = &r->why;
     struct buf line = BUF_EMPTY;
     for (size_t i = 0; i < why->causes.count; i++) {
         const struct why_cause *c = &why->causes.items[i];
-        if (!c->finding.n || slice_starts(why->sentence, c->finding)) continue;
+        if (!c->finding.n || slice_starts(why->sentence, c->finding) || slice_starts(r->summary, c->finding)) continue;
         buf_clear(&line);
-        buf_printf(&line, "also: %.*s. %.*s", SLICE_ARG(c->finding), SLICE_ARG(c->remedy));
+        buf_printf(&line, "also: %.*s%s%.*s", SLICE_ARG(c->finding), c->remedy.n ? ". " : "", SLICE_ARG(c->remedy));
         put_line(out, buf_slice(&line));
     }
     buf_done(&line);
@@ -76,7 +77,7 @@ static void put_reasons(const struct invocation *in, struct buf *out)
             finding_print_line("", r->why.sentence, &(struct finding_layout){style}, out);
         } else {
             put_line(out, r->why.sentence);
-            put_causes(&r->why, out);
+            put_causes(r, out);
         }
         buf_put_u8(out, '\n');
         struct outcome details;

@@ -115,11 +115,17 @@ static void name_brokers(struct arena *arena, struct finding *finding)
     buf_done(&text);
 }
 
+static bool is_guess(const struct finding *finding)
+{
+    return slice_starts(finding->cause, SLICE(WHY_GUESS));
+}
+
 static int worst_first(const void *left, const void *right)
 {
     const struct finding *a = left, *b = right;
     if (a->severity != b->severity) return a->severity < b->severity ? -1 : 1;
     if (a->is_consequence != b->is_consequence) return a->is_consequence ? 1 : -1;
+    if (is_guess(a) != is_guess(b)) return is_guess(a) ? 1 : -1;
     return (a->position > b->position) - (a->position < b->position);
 }
 

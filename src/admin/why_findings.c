@@ -122,11 +122,14 @@ static void add_answer(struct collector *c, const struct admin_reason *reason)
     add_summary(c, reason);
     for (size_t i = 0; i < why->causes.count; i++)
         add_cause(c, reason, &why->causes.items[i]);
-    for (size_t i = 0; i < reason->notes.count; i++)
-        add_cause(c, reason, &reason->notes.items[i]);
     const struct pair *left_out = why_find_fact(why, "notChecked");
     if (left_out && !why_find_fact(why, "notCheckedIsUsual"))
         add_cause(c, reason, &(struct why_cause){SLICE("not_checked"), .finding = left_out->value});
+}
+
+bool why_explains_silence(struct slice cause)
+{
+    return slice_eq(cause, SLICE(WHY_NO_PRODUCER)) || slice_starts(cause, SLICE(WHY_GUESS));
 }
 
 /* That one broker has nothing to report is of no interest beside another's trouble. */
@@ -135,7 +138,9 @@ static void drop_summaries(struct finding_list *list)
     size_t kept = 0;
     for (size_t i = 0; i < list->all.count; i++) {
         struct slice cause = list->all.items[i].cause;
-        if (!slice_eq(cause, SLICE(SUMMARY)) && !slice_starts(cause, SLICE(WHY_GUESS)))
+        bool is_summary =
+            slice_eq(cause, SLICE(SUMMARY)) || slice_eq(cause, SLICE(WHY_TOPIC_NOT_CREATED));
+        if (!is_summary && !why_explains_silence(cause))
             list->all.items[kept++] = list->all.items[i];
     }
     list->all.count = kept;

@@ -9,6 +9,8 @@
 /* Returns the findings of all answers, ranked. There is at least one if any answer has a text. */
 struct finding_list why_list_findings(struct admin *admin, const struct admin_reasons *reasons,
                                       enum finding_subject about, struct slice subject);
+/* Returns whether a cause only suggests why no message arrives. A broker lists these last. */
+bool why_explains_silence(struct slice cause);
 /* Sorts the answers by their worst findings, so that the first one has the cause. */
 void why_rank_answers(struct admin *admin, const struct admin_reasons *reasons);
 /* A note gets its remedy only if it comes first, or with `shows_all`. */

@@ -1,6 +1,7 @@
 #include "admin/why_route.h"
 
 #include "admin/refusals/survey.h"
+#include "admin/why_findings.h"
 #include "base/shell_word.h"
 #include "base/text.h"
 
@@ -75,7 +76,7 @@ void why_compare_brokers(struct admin *admin, struct admin_reasons *reasons)
         if (!silence || !verdict || !slice_eq(verdict->value, SLICE("clear"))) continue;
         if (why_read_silence(why) <= why_read_silence(&busiest->why)) continue;
         while (why->causes.count &&
-               slice_starts(why->causes.items[why->causes.count - 1].name, SLICE(WHY_GUESS)))
+               why_explains_silence(why->causes.items[why->causes.count - 1].name))
             why->causes.count--;
         why->sentence = refusal_printf(
             admin,

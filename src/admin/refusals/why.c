@@ -169,25 +169,30 @@ static void replace_sentence(struct admin *admin, struct why *why, struct slice 
                                    SLICE_ARG(old));
 }
 
-/* Adds an observation of the tool, which becomes a finding of its own, to the sentence. */
-static void add_note(struct admin *admin, struct admin_reason *reason, const char *name,
-                     struct slice finding, struct slice remedy)
+static void insert_cause(struct admin *admin, struct why *why, size_t at, struct why_cause cause)
 {
-    struct why_cause *note = arena_list_add(admin_arena(admin), (void **)&reason->notes.items,
-                                            &reason->notes.count, sizeof *note);
-    if (note) *note = (struct why_cause){slice_text(name), .finding = finding, .remedy = remedy};
-    struct slice text = refusal_printf(admin, "%.*s%s%.*s", SLICE_ARG(finding),
-                                       remedy.n ? ". " : "", SLICE_ARG(remedy));
-    replace_sentence(admin, &reason->why, why_strip_unchecked(reason->why.sentence), text);
+    struct why_cause *all = admin_take(admin, (why->causes.count + 1) * sizeof *all);
+    for (size_t i = 0; i < why->causes.count; i++)
+        all[i < at ? i : i + 1] = why->causes.items[i];
+    all[at] = cause;
+    why->causes.items = all;
+    why->causes.count++;
 }
 
 void why_prepend_cause(struct admin *admin, struct why *why, struct why_cause cause)
 {
-    struct why_cause *all = admin_take(admin, (why->causes.count + 1) * sizeof *all);
-    all[0] = cause;
-    if (why->causes.count) memcpy(all + 1, why->causes.items, why->causes.count * sizeof *all);
-    why->causes.items = all;
-    why->causes.count++;
+    insert_cause(admin, why, 0, cause);
+}
+
+/* Adds an observation of the tool after those of the broker, and before its guesses. */
+static void add_note(struct admin *admin, struct why *why, const char *name, struct slice finding,
+                     struct slice remedy)
+{
+    size_t at = why->causes.count;
+    while (at && why_explains_silence(why->causes.items[at - 1].name))
+        at--;
+    struct why_cause note = {slice_text(name), .count = 1, .finding = finding, .remedy = remedy};
+    insert_cause(admin, why, at, note);
 }
 
 /* Returns whether a cause is more than a note. */
@@ -236,30 +241,28 @@ static void add_causes(const struct refusal_survey *survey, enum certainty certa
                        SLICE_ARG(all->finding), SLICE_ARG(all->remedy), SLICE_ARG(why->sentence));
 }
 
-/* A broker knows only of the sends that have reached it. */
-static void recall_earlier_send(const struct refusal_survey *survey, struct admin_reason *reason)
+static void recall_earlier_send(const struct refusal_survey *survey, struct why *why)
 {
-    if (!survey->query.topic.n || !survey->list.count || has_trouble(&reason->why)) return;
-    if (!slice_eq(read_send_verdict(&reason->why), SLICE("clear"))) return;
-    add_note(survey->admin, reason, "refused_earlier",
+    if (!survey->query.topic.n || !survey->list.count || has_trouble(why)) return;
+    if (!slice_eq(read_send_verdict(why), SLICE("clear"))) return;
+    add_note(survey->admin, why, "refused_earlier",
              refusal_printf(survey->admin,
-                            "That covers only the sends that reached this broker. Earlier, %s",
+                            "a broker knows only the sends that reached it. Earlier, %s",
                             refusal_describe(survey->admin, survey->list.items).p),
              SLICE(""));
 }
 
 /* A consumer that is refused while it starts gives up, so its refusal is not repeated. */
-static void recall_earlier_consumer(const struct refusal_survey *survey,
-                                    struct admin_reason *reason)
+static void recall_earlier_consumer(const struct refusal_survey *survey, struct why *why)
 {
-    const struct pair *members = why_find_fact(&reason->why, "members");
+    const struct pair *members = why_find_fact(why, "members");
     if (!survey->query.group.n || !members || !slice_eq(members->value, SLICE("0"))) return;
     for (size_t i = 0; i < survey->list.count; i++) {
         const struct surveyed_refusal *found = &survey->list.items[i];
         if (!names_subject(survey, &found->refusal)) continue;
         if (found->refusal.is_finding) return; /* It is among the causes. */
-        add_note(survey->admin, reason, "refused_start",
-                 refusal_printf(survey->admin, "A consumer may have given up: earlier, %s",
+        add_note(survey->admin, why, "refused_start",
+                 refusal_printf(survey->admin, "a consumer may have given up: earlier, %s",
                                 refusal_describe(survey->admin, found).p),
                  slice_text(refusal_remedy(survey->admin, found)));
         return;
@@ -289,12 +292,12 @@ static void suspect_sdk(const struct refusal_survey *survey, struct why *why)
 }
 
 /* The proxy's route passes this type on, and the SDK rejects the route. */
-static void name_unspecified_type(const struct refusal_survey *survey, struct admin_reason *reason)
+static void name_unspecified_type(const struct refusal_survey *survey, struct why *why)
 {
-    const struct pair *type = why_find_fact(&reason->why, "messageType");
+    const struct pair *type = why_find_fact(why, "messageType");
     if (!type || !slice_eq(type->value, SLICE("UNSPECIFIED"))) return;
-    add_note(survey->admin, reason, "type_unspecified",
-             SLICE("The topic's message.type is UNSPECIFIED, so a gRPC producer fails ('Message "
+    add_note(survey->admin, why, "type_unspecified",
+             SLICE("the topic's message.type is UNSPECIFIED, so a gRPC producer fails ('Message "
                    "type is not specified')"),
              refusal_printf(survey->admin,
                             "If it has one, set its messages' type: 'skylark admin topic update %s "
@@ -302,14 +305,15 @@ static void name_unspecified_type(const struct refusal_survey *survey, struct ad
                             SHELL_WORD(survey->query.topic)));
 }
 
-/* An obstacle or a suspected SDK takes the place of the broker's sentence that names them. */
-static void name_similar_topics(struct admin *admin, struct admin_reason *reason)
+static void name_similar_topics(struct admin *admin, struct why *why)
 {
-    static const char label[] = "Topics that differ only in spelling or namespace";
-    const struct pair *similar = why_find_fact(&reason->why, "similarTopics");
-    if (!similar || text_contains(reason->why.sentence, label)) return;
-    add_note(admin, reason, "similar_topics",
-             refusal_printf(admin, "%s: %.*s", label, SLICE_ARG(similar->value)), SLICE(""));
+    static const char label[] = "differ only in spelling or namespace";
+    const struct pair *similar = why_find_fact(why, "similarTopics");
+    /* Brokers up to 0.4.0 may name them in their sentence. */
+    if (!similar || text_contains(why->sentence, label)) return;
+    add_note(admin, why, "similar_topics",
+             refusal_printf(admin, "topics that %s: %.*s", label, SLICE_ARG(similar->value)),
+             SLICE("If one of them is meant, correct the producer"));
 }
 
 static struct slice list_unread(const struct refusal_survey *survey)
@@ -371,9 +375,9 @@ static void note_single_broker(const struct refusal_survey *survey,
     struct admin_reason *only = reasons->list.items;
     struct slice other = find_other_broker(&survey->registered, &only->broker);
     if (!other.n || !gets_messages(reasons)) return;
-    add_note(admin, only, "single_broker",
+    add_note(admin, &only->why, "single_broker",
              refusal_printf(admin,
-                            "Only this broker has the topic, as after an automatic creation, so "
+                            "only this broker has the topic, as after an automatic creation, so "
                             "%.*s gets none of its messages",
                             SLICE_ARG(other)),
              refusal_printf(admin, "To spread it, run 'skylark admin topic create %s'",
@@ -391,12 +395,12 @@ static void on_surveyed(struct refusal_survey *survey)
         reason->summary = why->sentence;
         enum certainty certainty = rate_answer(survey, why);
         add_causes(survey, certainty, why);
-        recall_earlier_send(survey, reason);
-        recall_earlier_consumer(survey, reason);
+        recall_earlier_send(survey, why);
+        recall_earlier_consumer(survey, why);
         if (certainty == MISSES_CLIENT && !gets_messages(reasons)) suspect_sdk(survey, why);
         if (why_accepts_sends(why) && (survey->grpc_producers || !gets_messages(reasons)))
-            name_unspecified_type(survey, reason);
-        if (!gets_messages(reasons)) name_similar_topics(survey->admin, reason);
+            name_unspecified_type(survey, why);
+        if (!gets_messages(reasons)) name_similar_topics(survey->admin, why);
         if (unread.n) add_unread(survey->admin, unread, certainty, why);
     }
     note_single_broker(survey, reasons);

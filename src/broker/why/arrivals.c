@@ -53,9 +53,9 @@ static bool is_similar(struct slice one, struct slice other)
            edit_distance(one, other) <= edits;
 }
 
-/* Returns a sentence to append, or "". */
-static const char *name_similar(struct broker *b, const struct call *call, struct slice name,
-                                struct answer_text *answer)
+/* The tools make a finding of this fact, unless another broker gets the topic's messages. */
+static void name_similar(struct broker *b, const struct call *call, struct slice name,
+                         struct answer_text *answer)
 {
     const char *list = "";
     size_t at = 0, named = 0;
@@ -70,9 +70,7 @@ static const char *name_similar(struct broker *b, const struct call *call, struc
         list = answer_format(answer, "%s%s%.*s%s", list, named++ ? ", " : "", SLICE_ARG(other),
                              describe_silence(b, other) ? "" : " (gets messages)");
     }
-    if (!named) return "";
-    answer_fact(answer, "similarTopics", "%s", list);
-    return answer_format(answer, ". Topics that differ only in spelling or namespace: %s", list);
+    if (named) answer_fact(answer, "similarTopics", "%s", list);
 }
 
 /* Returns NULL if the caller may not see them. A remoting producer does not tell its topics, and
@@ -116,9 +114,13 @@ static void note_shared_instance(const struct broker *b, struct answer_text *ans
 }
 
 /* No server sees why nothing arrives, so these are guesses, and come after all facts. */
-static void suspect_producers(const struct broker *b, const char *groups,
+static void suspect_producers(const struct broker *b, struct slice topic, const char *groups,
                               struct answer_text *answer)
 {
+    if (send_remarks_had_sends(b, topic))
+        answer_find(answer, WHY_GUESS "idle_producers", false,
+                    "earlier messages did arrive, so the producers may just be idle",
+                    "If they should be sending, read their logs");
     if (groups && *groups) {
         answer_find(
             answer, WHY_GUESS "connected_producer", false,
@@ -141,17 +143,27 @@ static void suspect_producers(const struct broker *b, const char *groups,
                 "or reject a message itself, as for its size");
 }
 
+/* Without an obstacle, a send would create the topic. */
+static void explain_missing_topic(struct slice name, struct answer_text *answer)
+{
+    const char *finding =
+        answer_format(answer, "topic %.*s does not exist on this broker", SLICE_ARG(name));
+    const char *remedy =
+        answer_format(answer,
+                      "From a remoting client, a valid message would be accepted and create it. "
+                      "For a gRPC SDK, first run 'skylark admin topic create %s'",
+                      SHELL_WORD(name));
+    if (answer_say(answer, "%s. %s", finding, remedy))
+        answer_find(answer, WHY_TOPIC_NOT_CREATED, false, finding, remedy);
+}
+
 void arrivals_explain(struct broker *b, const struct call *call, struct slice name,
                       struct answer_text *answer)
 {
     const struct topic *topic = topics_find(b->topics, name);
     if (!topic) {
-        answer_say(
-            answer,
-            "topic %.*s does not exist on this broker%s. From a remoting client, a valid message "
-            "would be accepted and create it. For a gRPC SDK, first run 'skylark admin topic "
-            "create %s'",
-            SLICE_ARG(name), name_similar(b, call, name, answer), SHELL_WORD(name));
+        name_similar(b, call, name, answer);
+        explain_missing_topic(name, answer);
         return;
     }
     struct slice type = topic_attribute(&topic->config, SLICE("message.type"));
@@ -159,11 +171,11 @@ void arrivals_explain(struct broker *b, const struct call *call, struct slice na
     answer_fact(answer, "messageType", "%.*s", SLICE_ARG(type));
     answer_fact(answer, "maxMessageSize", "%d", b->cfg->store.max_message_bytes);
     const char *silence = describe_silence(b, name);
-    const char *similar = "", *groups = name_producers(b, call, answer);
+    const char *groups = name_producers(b, call, answer);
     if (groups) note_shared_instance(b, answer);
     if (silence) {
         answer_fact(answer, "noSendsFor", "%s", silence);
-        similar = name_similar(b, call, name, answer);
+        name_similar(b, call, name, answer);
     }
     if (!silence || !strcmp(silence, BRIEF_SILENCE)) {
         answer_say(answer, "a valid message would be accepted, messages %s, and %s",
@@ -171,12 +183,12 @@ void arrivals_explain(struct broker *b, const struct call *call, struct slice na
                    refusals_describe_none(b, call));
         return;
     }
-    bool is_said = answer_say(
-        answer, "a valid message would be accepted, but %s has arrived for %s, and %s%s%s",
-        groups && !*groups ? "no remoting producer is connected, nothing" : "none", silence,
-        refusals_describe_none(b, call), similar,
-        send_remarks_had_sends(b, name)
-            ? ". Earlier ones did arrive, so the producers may just be idle"
-            : "");
-    if (is_said) suspect_producers(b, groups, answer);
+    if (!answer_say(answer,
+                    "a valid message would be accepted, but none has arrived for %s, and %s",
+                    silence, refusals_describe_none(b, call)))
+        return;
+    if (groups && !*groups)
+        answer_find(answer, WHY_NO_PRODUCER, false, "no remoting producer is connected",
+                    "If one should be, check that it runs");
+    suspect_producers(b, name, groups, answer);
 }

@@ -9,7 +9,7 @@
 /* Names the topic's requests that have got no reply in time. */
 void arrivals_explain_replies(const struct broker *b, struct slice topic,
                               struct answer_text *answer);
-/* Adds the facts, and the sentence of an answer that has none yet. */
+/* Adds the facts. An answer that has no sentence yet gets one, and the causes of a silence. */
 void arrivals_explain(struct broker *b, const struct call *call, struct slice name,
                       struct answer_text *answer);
 

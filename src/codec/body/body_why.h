@@ -23,6 +23,8 @@ struct why_copy {
 #define WHY_CONSUMER_STUCK "consumer_stuck"
 #define WHY_ALL_CONSUMERS_EXCLUDED "all_consumers_excluded"
 #define WHY_MESSAGES_UNSUBSCRIBED "messages_unsubscribed"
+#define WHY_TOPIC_NOT_CREATED "topic_not_created"
+#define WHY_NO_PRODUCER "no_producer"
 /* Begins the name of a possibility that no server has observed. These causes come last. */
 #define WHY_GUESS "guess_"
 

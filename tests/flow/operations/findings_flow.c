@@ -41,6 +41,23 @@ static size_t count_in(const char *text, const char *part)
     return count;
 }
 
+static size_t count_words(const char *text)
+{
+    size_t count = 0;
+    for (const char *at = text; *(at += strspn(at, " \n")); at += strcspn(at, " \n"))
+        count++;
+    return count;
+}
+
+/* Expects each of the parts, of which the last is NULL, after the one before it. */
+static void expect_in_order(const struct team *t, const char *const *parts)
+{
+    for (const char *at = t->output; at && *parts; parts++) {
+        at = strstr(at, *parts);
+        if (!at) fail_msg("\"%s\" is missing or too early in:\n%s", *parts, t->output);
+    }
+}
+
 static void join(struct team *t, const char *tags)
 {
     kit_join(t, 0, tags);
@@ -209,6 +226,36 @@ TEST(findings, why_has_the_command_on_its_own_line_and_facts_and_hints_only_on_r
                "\"command\":\"skylark admin topic update T --perm RW\"");
     team_admin(t, "why send T --all", ADMIN_FINE, "");
     advice_expect_gone(t, "ifBadBody");
+    team_stop(t);
+}
+
+TEST(findings, why_send_explains_the_misspelled_topic_of_the_readme_in_under_80_words)
+{
+    struct team *t = team_start(1, 1, NULL);
+    inspect_run(t, "topic create Greetings");
+    inspect_run(t, "message send Greetings hello");
+    show(t, "why send Greeting", ADMIN_FINE, "\nnote  topics that differ only in spelling");
+    expect_start(t, "note  topic Greeting does not exist on this broker\n");
+    EXPECT(count_words(t->output) < 80);
+    team_admin(t, "why send Greeting", ADMIN_FINE, "namespace: Greetings (gets messages)");
+    EXPECT(count_words(t->output) < 80);
+    team_admin(t, "why send Greeting --json", ADMIN_FINE, "\"ifNoRoute\":");
+    expect_in_order(t, (const char *[]){"\"findings\":", "\"cause\":\"topic_not_created\"",
+                                        "\"command\":\"skylark admin topic create Greeting\"",
+                                        "\"cause\":\"similar_topics\"", NULL});
+    team_stop(t);
+}
+
+TEST(findings, why_send_puts_the_facts_of_all_brokers_before_any_guess)
+{
+    struct team *t = team_start(2, 1, NULL);
+    inspect_run(t, "topic create Orders");
+    inspect_run(t, "topic create orders -b 10.0.0.3:10911");
+    show(t, "why send Orders", ADMIN_FINE, "");
+    expect_in_order(t, (const char *[]){"note  a valid message would be accepted",
+                                        "\nnote  no remoting producer is connected",
+                                        "\nnote  topics that differ", "\nnote  if a producer's",
+                                        NULL});
     team_stop(t);
 }
 

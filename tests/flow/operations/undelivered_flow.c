@@ -174,7 +174,7 @@ TEST(undelivered, why_send_names_a_shutdown_only_if_nothing_has_arrived)
 {
     struct flow *f = begin();
     unregister_producer(f, "CLIENT_INNER_PRODUCER");
-    expect_send_causes(f, "T", "guess_other_cluster guess_client_failure");
+    expect_send_causes(f, "T", "no_producer guess_other_cluster guess_client_failure");
     unregister_producer(f, "P");
     expect_send(f, "T", "0 s ago, a producer, of any topic, called shutdown()");
     flow_send(f, "T", 0, "", "x");
@@ -268,7 +268,9 @@ TEST(undelivered, why_send_recalls_slow_and_unconfirmed_sends_for_a_while)
     expect_send(f, "T", "after its connection had closed");
     expect_send(f, "T", "took 1 s or more");
     sim_run_for(f->sim, 300000);
-    expect_send_causes(f, "T", "no_consumer_group guess_other_cluster guess_client_failure");
+    expect_send_causes(f, "T",
+                       "no_consumer_group no_producer guess_idle_producers guess_other_cluster "
+                       "guess_client_failure");
     flow_stop(f);
 }
 

@@ -260,8 +260,8 @@ TEST(why, a_send_that_is_refused_is_explained_and_the_last_one_remembered)
     static const char *const settings[] = {"sendQuotaMessagesPerTopic=2", NULL};
     struct flow *f = flow_start(settings);
     flow_make_topic(f, "T", 1);
-    struct why w = send(f, "T", "would be accepted, but no remoting producer is connected, "
-                                "nothing has arrived for a day, or since this broker's start, "
+    struct why w = send(f, "T", "would be accepted, but none has arrived for a day, "
+                                "or since this broker's start, "
                                 "and no recent send to this topic was rejected");
     EXPECT_TEXT(why_fact(&w, "sendVerdict"), "clear");
     w = send(f, "SELF_TEST_TOPIC", "is a system topic: clients may not send to it");
