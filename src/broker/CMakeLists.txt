@@ -480,6 +480,7 @@ room(broker
     hold/hold_test.c
     locks/locks_test.c
     master_slave/recent_hosts_test.c
+    members/lost_pulls_test.c
     members/members_test.c
     members/tally_test.c
     members/view_test.c
@@ -488,6 +489,7 @@ room(broker
     mirrors/spec_test.c
     mirrors/survey_pending_test.c
     order/group_starts_test.c
+    order/order_test.c
     pop/leases_test.c
     quota/bucket_test.c
     replicated/batch_test.c

@@ -1,9 +1,21 @@
+/* Makes a consumer pull again after it has lost its connection.
+ *
+ * The problem: Go and Java clients wait 30 s for the pulls of a closed connection, and their queues
+ * stand still meanwhile. But they reconnect within 5 s to commit their offsets.
+ *
+ * For example, a proxy's host fails, and a Go consumer commits through another proxy. The broker
+ * tells it to rebalance, and for a second gives it a member list without itself. So it gives up its
+ * queues, sends a heartbeat, and takes them again.
+ *
+ * The rule: a connection that commits without pulling has lost its pulls. A rebalance can repeat
+ * messages, so a client that may pull again by itself gets the time to do so first. */
 #include "broker/members/lost_pulls.h"
 
 #include "broker/feature.h"
 #include "codec/remoting/requests.h"
 #include "rpc/conn_facts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* One rebalance asks for the member list once for each topic. */
@@ -50,28 +62,43 @@ static void on_timer(void *ctx)
     if (r->is_hidden || !rpc_conn_has_polled(r->conn)) set_hidden(r, !r->is_hidden);
 }
 
-enum pulls { PULLS_FINE, PULLS_LOST, PULLS_MAY_BE_LOST };
+enum pulls lost_pulls_decide(const struct committer_facts *facts)
+{
+    /* On the VIP channel, Java commits without ever pulling there. A proxy has no such port. A
+     * follower has, but it also forwards for a proxy that cannot reach the leader. */
+    bool is_relayed_java = facts->language == LANGUAGE_JAVA && facts->is_relayed;
+    /* Go and Java 4 reconnect without a heartbeat, and do not repeat a lost pull. */
+    bool never_retries =
+        facts->language == LANGUAGE_GO || (is_relayed_java && facts->version < VERSION_5_0_0);
+    if (never_retries && !facts->has_heartbeat)
+        return facts->is_last_puller ? PULLS_FINE : PULLS_LOST;
+    if (!is_relayed_java || facts->has_polled) return PULLS_FINE;
+    /* Java 5 usually pulls again by itself, 3 s after the error. */
+    if (!facts->has_heartbeat) return PULLS_MAY_BE_LOST;
+    /* So does a push consumer after a heartbeat. A pull consumer pulls when it likes. */
+    return facts->is_push_consumer ? PULLS_MAY_BE_LOST : PULLS_FINE;
+}
 
 static enum pulls judge_pulls(struct broker *b, const struct call *call,
                               const struct group_queue *queue)
 {
     uint64_t id = rpc_conn_id(call->conn);
-    /* On the VIP channel, Java commits without ever pulling there. A proxy has no such port. A
-     * follower has, but it also forwards for a proxy that cannot reach the leader. */
-    bool is_relayed_java = call->language == LANGUAGE_JAVA && rpc_conn_facts(call->conn).is_relayed;
-    bool has_heartbeat = members_client_of(&b->members, id);
-    bool never_retries =
-        call->language == LANGUAGE_GO || (is_relayed_java && call->version < VERSION_5_0_0);
-    if (never_retries && !has_heartbeat) {
-        const struct queue_offsets *offsets =
-            offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
-        return offsets && offsets->last.puller == id ? PULLS_FINE : PULLS_LOST;
-    }
-    if (!is_relayed_java || rpc_conn_has_polled(call->conn)) return PULLS_FINE;
-    if (!has_heartbeat) return PULLS_MAY_BE_LOST;
-    /* A pull consumer pulls when its application likes. */
     const struct member *member = members_find(&b->members, call->conn, queue->group);
-    return member && member->type == CONSUME_PASSIVELY ? PULLS_MAY_BE_LOST : PULLS_FINE;
+    const struct queue_offsets *offsets =
+        offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
+    struct committer_facts facts = {
+        .language = call->language,
+        .version = call->version,
+        .is_relayed = rpc_conn_facts(call->conn).is_relayed,
+        .has_heartbeat = members_client_of(&b->members, id),
+        .is_push_consumer = member && member->type == CONSUME_PASSIVELY,
+        .has_polled = rpc_conn_has_polled(call->conn),
+        .is_last_puller = offsets && offsets->last.puller == id,
+    };
+    enum pulls pulls = lost_pulls_decide(&facts);
+    /* A consumer that pulls keeps its queues. */
+    assert(pulls == PULLS_FINE || !facts.has_polled || !facts.is_last_puller);
+    return pulls;
 }
 
 void lost_pulls_note_commit(struct broker *b, const struct call *call,

@@ -3,10 +3,12 @@
 
 #include "base/log.h"
 #include "base/utf8.h"
+#include "broker/classes/share/rules.h"
 #include "broker/feature.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define COMMITTER SLICE("classes")
@@ -108,33 +110,38 @@ void absence_put_topic(const struct absence *absence, int index, struct buf *out
         pop_topic_name(kinds[index], slice_text(absence->stored_as), absence_topic(absence), out);
 }
 
-/* Returns an offset before which the class has delivered or copied the variant's messages. What a
- * consumer that has left had pulled may be lost with it. */
-static int64_t find_start(struct broker *b, const struct group_queue *queue)
+static struct position_facts gather_position(struct broker *b, const struct group_queue *queue)
 {
     const struct queue_offsets *at =
         offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
-    if (!at || at->committed < 0) {
-        bool reads_all = class_starts_at_zero(b->store, queue->topic, queue->queue_id);
-        return reads_all ? 0 : store_max_offset(b->store, queue->topic, queue->queue_id);
-    }
-    if (at->reset >= 0) return at->reset;
-    bool is_held = members_client_of(&b->members, at->last.puller);
-    return is_held && at->pulled > at->committed ? at->pulled : at->committed;
+    return (struct position_facts){
+        .committed = at ? at->committed : -1,
+        .pulled = at ? at->pulled : -1,
+        .reset = at ? at->reset : -1,
+        .max_offset = store_max_offset(b->store, queue->topic, queue->queue_id),
+        .puller_is_connected = at && members_client_of(&b->members, at->last.puller),
+        .is_retry = topic_name_is_retry(queue->topic),
+    };
 }
 
-/* Returns an offset from which the reader itself serves the consumer that has returned. */
+static int64_t find_start(struct broker *b, const struct group_queue *queue)
+{
+    struct position_facts facts = gather_position(b, queue);
+    if (facts.committed < 0)
+        facts.starts_at_zero = class_starts_at_zero(b->store, queue->topic, queue->queue_id);
+    int64_t start = share_find_absence_start(&facts);
+    bool has_only_commit = facts.committed >= 0 && facts.reset < 0 && !facts.puller_is_connected;
+    assert(!has_only_commit || start == facts.committed); /* SH5 */
+    return start;
+}
+
 static int64_t find_end(struct broker *b, const struct group_queue *queue, bool pops)
 {
-    const struct queue_offsets *at =
-        offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
-    bool has_offset = at && at->committed >= 0;
-    if (!has_offset && topic_name_is_retry(queue->topic)) return 0;
-    /* After a restart of the broker, a consumer that pulls can be anywhere beyond its commit. */
-    if (!has_offset || (!pops && at->pulled < 0))
-        return store_max_offset(b->store, queue->topic, queue->queue_id);
-    if (at->reset >= 0) return at->reset;
-    return at->pulled > at->committed ? at->pulled : at->committed;
+    struct position_facts facts = gather_position(b, queue);
+    facts.pops = pops;
+    int64_t end = share_find_absence_end(&facts);
+    assert(facts.committed < 0 || facts.reset >= 0 || end >= facts.pulled); /* SH5 */
+    return end;
 }
 
 /* Sets the cursors of a new record. With `waiting`, it is the part of that one which has returned.

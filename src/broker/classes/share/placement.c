@@ -9,6 +9,7 @@
 #include "broker/feature.h"
 #include "broker/members/tally.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* A consumer that is away for less than this may only be reconnecting or restarting. */
@@ -207,6 +208,7 @@ struct subscription_class *share_join_class(struct class_group *group,
         };
     }
     int index = share_choose_class(candidates, count, has_room || !count);
+    assert(index != SHARE_NEW_CLASS || has_room || !count); /* No consumer is refused. */
     struct subscription_class *class = index >= 0 ? classes[index] : class_by_id(group, set->id);
     /* This comes first, because the class has passed the backlog that the newcomer asks for. */
     for (size_t i = 0; index >= 0 && i < count; i++) {

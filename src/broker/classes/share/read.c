@@ -128,7 +128,10 @@ static enum share_action decide(const struct share_read *read, struct slice reco
         if (properties_get(properties, SLICE(INHERITED_PROPERTY)).n) return SHARE_DELIVER;
     }
     facts.reader_subscribes = reader_subscribes(read, record, &facts);
-    return share_decide_message(&facts);
+    enum share_action action = share_decide_message(&facts);
+    assert(action != SHARE_PASS || (!facts.reader_subscribes && !facts.has_copy_reader)); /* SH1 */
+    assert(action != SHARE_COPY || !facts.is_ordered);                                    /* SH2 */
+    return action;
 }
 
 /* --- the read --- */

@@ -1,4 +1,4 @@
-/* rules.h: the three decisions of mode share, as functions without I/O. README.md has the design.
+/* rules.h: the decisions of mode share, as functions without I/O. README.md has the design.
  * Thread: any.
  */
 #ifndef SKYLARK_BROKER_CLASSES_SHARE_RULES_H
@@ -67,8 +67,7 @@ enum turn_decision {
 struct turn_facts {
     bool is_retry;
     bool claimant_collects, holder_collects;
-    bool
-        claimant_is_preferred; /* Collectors divide the queues by their ids, and it has this one. */
+    bool claimant_is_preferred; /* Collectors divide the queues by id, and it has this one. */
     bool holder_is_connected;
     bool subscriptions_differ; /* Those of the claimant and the holder. */
     bool holder_is_blocked;    /* It waits before a message that it does not subscribe to. */
@@ -79,5 +78,22 @@ struct turn_facts {
 };
 
 enum turn_decision share_decide_turn(const struct turn_facts *facts);
+
+/* --- which messages an ended subscription has missed --- */
+
+/* Where a class is in one queue. */
+struct position_facts {
+    int64_t committed, pulled, reset; /* -1: none */
+    int64_t max_offset;
+    bool starts_at_zero; /* A consumer without an offset would start there. */
+    bool puller_is_connected;
+    bool is_retry, pops;
+};
+
+/* Returns an offset before which the class has delivered or copied the subscription's messages. */
+int64_t share_find_absence_start(const struct position_facts *facts);
+
+/* Returns an offset from which the class itself serves a consumer that has returned. */
+int64_t share_find_absence_end(const struct position_facts *facts);
 
 #endif

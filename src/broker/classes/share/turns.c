@@ -9,6 +9,8 @@
 #include "broker/feature.h"
 #include "meta/names.h"
 
+#include <assert.h>
+
 /* While a queue changes hands, both consumers pull this often, and so bring their commits. */
 enum { HANDOVER_POLL_MS = 100 };
 
@@ -152,7 +154,11 @@ static enum turn_decision decide(const struct claim *claim, const struct group_q
         .silent_ms = claim->now_ms - holder->heard_ms,
         .recalled_ms = is_recalled(claim) ? claim->now_ms - holder->recalled_ms : 0,
     };
-    return share_decide_turn(&facts);
+    enum turn_decision decision = share_decide_turn(&facts);
+    /* A consumer that is at work loses its queue only after a recall. */
+    bool is_at_work = holding && !facts.is_drained && facts.idle_ms < TURN_IDLE_MS;
+    assert(decision != TURN_TAKE || !is_at_work || facts.recalled_ms >= TURN_SILENT_MS);
+    return decision;
 }
 
 static struct pull_turn continue_turn(const struct claim *claim, int64_t offset)
