@@ -68,5 +68,6 @@ room(proxy
     message_test.c
     remoting_test.c
     routing/facts_test.c
+    session/presence_test.c
   USES os codec net rpc grpc meta filter auth cluster_client account_sync refusals
   TEST_LIBS call_kit)

@@ -116,3 +116,19 @@ TEST(prefetch, follows_a_consumer_that_becomes_slow)
         EXPECT(c.held <= 4 * threads);
     }
 }
+
+TEST(prefetch, only_a_delivery_to_a_stuck_consumer_doubles_the_wait_for_the_next)
+{
+    static const struct {
+        int64_t held, now_ms, wait_ms;
+    } rows[] = {
+        {PREFETCH_MIN, 10000, 20000},
+        {PREFETCH_MIN, 9999, 10000},
+        {PREFETCH_MIN - 1, 10000, 10000},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct prefetch prefetch = {0};
+        prefetch_note_delivery(&prefetch, rows[i].held, rows[i].now_ms);
+        EXPECT_EQ(prefetch_probe_ms(&prefetch) - rows[i].now_ms, rows[i].wait_ms);
+    }
+}

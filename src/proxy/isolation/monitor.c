@@ -6,6 +6,7 @@
 #include "proxy/session/connections.h"
 #include "proxy/state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 3000 };
@@ -229,6 +230,7 @@ static bool is_cut_off(const struct isolation_monitor *monitor)
         .has_own_replica = monitor->options.has_own_replica,
     };
     bool result = isolation_is_cut_off(&contact);
+    assert(!result || (contact.has_other_proxy && contact.silent_name_servers)); /* PX21 */
     free(groups);
     return result;
 }

@@ -1,3 +1,14 @@
+/* Decides whether a proxy sends its clients away (PX21).
+ *
+ * The problem: a host that is cut off from the other two, for example, keeps its clients and serves
+ * none. If its proxy closes their connections, they move to another host. But if all proxies did
+ * so during an outage, no client would get an error with the reason.
+ *
+ * The rule: a proxy refuses clients only if it knows another proxy, and most name servers and most
+ * replicas of every broker group are silent. Only silence counts, so an election, a transfer or a
+ * broker group without a leader sends no client away: no other proxy would do better. Time is
+ * counted in ticks, so that a stall of the proxy itself does not look like the silence of all
+ * others. */
 #include "proxy/isolation/verdict.h"
 
 static bool is_in_reach(const struct group_contact *group, bool has_own_replica)
@@ -19,6 +30,7 @@ bool isolation_is_cut_off(const struct cluster_contact *contact)
         if (is_in_reach(&contact->groups[i], contact->has_own_replica)) return false;
         has_replicas |= contact->groups[i].replicas > 1;
     }
+    /* Without replicas, the brokers may be down for every proxy. */
     return has_replicas;
 }
 

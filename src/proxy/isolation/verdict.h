@@ -1,8 +1,5 @@
 /* verdict.h: decides whether a proxy is cut off from its cluster, and when it serves again.
- *
- * Only silence counts, so an election, a transfer or a broker group without a leader sends no
- * client away: no other proxy would do better. Time is counted in ticks, so that a stall of the
- * proxy itself does not look like the silence of all others. No I/O. Thread: any.
+ * verdict.c has the rule. No I/O. Thread: any.
  */
 #ifndef SKYLARK_PROXY_ISOLATION_VERDICT_H
 #define SKYLARK_PROXY_ISOLATION_VERDICT_H

@@ -39,6 +39,22 @@ TEST(isolation, a_proxy_is_cut_off_only_if_another_can_do_better)
     }
 }
 
+TEST(isolation, an_answer_never_sends_clients_away)
+{
+    for (unsigned bits = 0; bits < 1 << 9; bits++) {
+        struct group_contact group = {bits & 3, bits >> 2 & 3, bits & 16};
+        if (group.answering > group.replicas) continue;
+        struct cluster_contact contact = {3, bits >> 5 & 3, &group, 1, bits & 128, bits & 256};
+        if (!isolation_is_cut_off(&contact)) continue;
+        EXPECT(contact.has_other_proxy && contact.silent_name_servers >= 2);
+        bool is_alone = contact.has_own_replica && group.only_own_answers;
+        EXPECT(is_alone || !group.answering || group.answering < group.replicas - group.answering);
+        if (group.answering) group.answering--;
+        contact.silent_name_servers = 3;
+        EXPECT(isolation_is_cut_off(&contact));
+    }
+}
+
 static void tick(struct isolation_verdict *verdict, bool is_cut_off, int count)
 {
     for (int i = 0; i < count; i++)

@@ -28,7 +28,7 @@ struct stream_of_client {
     struct client *client;            /* NULL: it has not told its settings, or is gone */
 };
 
-/* See presence.h. Seconds are counted by scans, so a stall of the proxy is nobody's silence. */
+/* See presence.c. Seconds are counted by scans, so a stall of the proxy is nobody's silence. */
 struct presence {
     int silent_s;
     int cut_s;

@@ -1,3 +1,14 @@
+/* Gives the messages of a killed, frozen or excluded push consumer to the others.
+ *
+ * The problem: the proxy renews the invisible time of each message that a push consumer holds. If
+ * that consumer is killed, for example, no other gets its messages until the proxy forgets it. But
+ * a message that is taken from a consumer at work is consumed twice.
+ *
+ * The rule: a consumer counts as killed if its calls were cut off, and it has made no other for
+ * 5 s; the SDKs reconnect after 1 s. It counts as frozen after 35 s without a call; the SDKs send a
+ * heartbeat every 10 s, or every 30 s (Rust). The client itself stays known, and goes on if it
+ * returns. A consumer that its group excludes (`group exclude`) gets 10 s to finish what it holds.
+ * In a FIFO group it gets 60 s, as long as the lock of an orderly pull consumer lasts. */
 #include "proxy/session/presence.h"
 
 #include "base/log.h"
@@ -7,9 +18,11 @@
 #include "proxy/access/client_key.h"
 #include "proxy/state.h"
 
+#include <assert.h>
+
 enum {
     SCAN_MS = 1000,
-    UNLIST_S = 3, /* The brokers then hear that this proxy has lost the client. */
+    UNLIST_S = 3,
     KILLED_S = 5,
     FROZEN_S = 35,
     EXCLUDED_S = 10,
@@ -17,6 +30,32 @@ enum {
     LOOKUP_MS = 1000,
     RELEASED_PER_SCAN = 256, /* Clients. */
 };
+
+struct presence_verdict presence_tick(struct presence *presence, const struct presence_facts *facts)
+{
+    struct presence_verdict verdict = {PRESENCE_KEEP};
+    /* A consumer whose listener hangs still sends heartbeats, so only an operator can tell. */
+    presence->excluded_s = facts->is_excluded ? presence->excluded_s + 1 : 0;
+    int grace_s = facts->is_fifo ? EXCLUDED_FIFO_S : EXCLUDED_S;
+    if (presence->excluded_s > grace_s && facts->may_release) {
+        presence->excluded_s = 0;
+        return (struct presence_verdict){PRESENCE_RELEASE_EXCLUDED};
+    }
+    if (!facts->holds_messages) return verdict;
+    /* A client that calls other proxies can be silent here while it works. */
+    if (presence->has_moved || facts->is_spread) return verdict;
+    presence->is_frozen = ++presence->silent_s >= FROZEN_S;
+    /* A client that has cancelled one call and keeps another open is alive. */
+    if (presence->is_cut && !facts->has_open_call) presence->cut_s++;
+    verdict.unlists = presence->cut_s == UNLIST_S;
+    if (!facts->may_release) return verdict;
+    /* The connections of a killed process close. Those of a frozen one stay open. */
+    if (presence->cut_s >= KILLED_S && facts->has_group)
+        verdict.action = PRESENCE_RELEASE_UNLESS_MOVED;
+    else if (presence->is_frozen)
+        verdict.action = PRESENCE_RELEASE_FROZEN;
+    return verdict;
+}
 
 static void release_messages(struct proxy *proxy, struct client *client, const char *why)
 {
@@ -82,17 +121,11 @@ bool presence_is_excluded(const struct proxy *proxy, const struct group_facts *g
 }
 
 /* A hung client makes no receive that a broker could refuse, so the proxy asks for the group. */
-static bool has_outlasted_exclusion(struct proxy *proxy, struct client *client)
+static const struct group_facts *find_group(struct proxy *proxy, const struct client *client)
 {
-    const struct group_facts *group = NULL;
-    if (client->group && handles_oldest_ms(&proxy->handles, client) >= EXCLUSION_CHECK_MS)
-        group = facts_renew_group(&proxy->facts, slice_text(client->group), EXCLUSION_CHECK_MS);
-    if (!group || !presence_is_excluded(proxy, group, slice_text(client->id))) {
-        client->presence.excluded_s = 0;
-        return false;
-    }
-    return ++client->presence.excluded_s >
-           (group->config.consume_orderly ? EXCLUDED_FIFO_S : EXCLUDED_S);
+    if (!client->group || handles_oldest_ms(&proxy->handles, client) < EXCLUSION_CHECK_MS)
+        return NULL;
+    return facts_renew_group(&proxy->facts, slice_text(client->group), EXCLUSION_CHECK_MS);
 }
 
 /* --- the scan --- */
@@ -100,24 +133,28 @@ static bool has_outlasted_exclusion(struct proxy *proxy, struct client *client)
 /* Returns whether the client was found absent. */
 static bool check_client(struct proxy *proxy, struct client *client, bool may_release)
 {
-    struct presence *presence = &client->presence;
-    if (has_outlasted_exclusion(proxy, client) && may_release) {
-        presence->excluded_s = 0;
+    const struct group_facts *group = find_group(proxy, client);
+    struct presence_facts facts = {
+        .is_excluded = presence_is_excluded(proxy, group, slice_text(client->id)),
+        .is_fifo = group && group->config.consume_orderly,
+        .holds_messages = client->held,
+        .is_spread = handles_are_spread(proxy, client),
+        .has_open_call = client->stream || !list_empty(&client->polls),
+        .has_group = client->group,
+        .may_release = may_release,
+    };
+    struct presence_verdict verdict = presence_tick(&client->presence, &facts);
+    /* Only an operator takes the messages of a client that works through another proxy. */
+    bool works_elsewhere = client->presence.has_moved || facts.is_spread;
+    assert(verdict.action == PRESENCE_KEEP || facts.is_excluded || !works_elsewhere);
+    if (verdict.unlists) questions_changed(&proxy->questions);
+    if (verdict.action == PRESENCE_RELEASE_EXCLUDED)
         release_messages(proxy, client, "its group excludes it");
-        return true;
-    }
-    if (!client->held || presence->has_moved || handles_are_spread(proxy, client)) return false;
-    presence->is_frozen = ++presence->silent_s >= FROZEN_S;
-    if (presence->is_cut && !client->stream && list_empty(&client->polls)) presence->cut_s++;
-    if (presence->cut_s == UNLIST_S) questions_changed(&proxy->questions);
-    if (!may_release) return false;
-    if (presence->cut_s >= KILLED_S && client->group)
+    else if (verdict.action == PRESENCE_RELEASE_UNLESS_MOVED)
         release_unless_moved(proxy, client);
-    else if (presence->is_frozen)
+    else if (verdict.action == PRESENCE_RELEASE_FROZEN)
         release_messages(proxy, client, "it has made no call for 35 s");
-    else
-        return false;
-    return true;
+    return verdict.action != PRESENCE_KEEP;
 }
 
 static void scan(void *ctx)
