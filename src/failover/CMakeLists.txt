@@ -30,6 +30,7 @@ room(failover
     front_stall.c
     group_lookup.c
     handover.c
+    handover_rules.c
     identity.c
     in_sync.c
     in_sync_set.c
@@ -48,6 +49,6 @@ room(failover
     stream_status.c
     transfer.c
   TESTS controller/records_test.c controller/sync_set_test.c detector_test.c in_sync_set_test.c
-    front_route_test.c record_test.c spread_test.c
+    election_test.c front_route_test.c handover_rules_test.c pace_test.c record_test.c spread_test.c
   USES broker replication etcd definitions
   TEST_LIBS sim_disk)

@@ -2,8 +2,10 @@
 #include "failover/node.h"
 
 #include "base/log.h"
+#include "failover/handover_rules.h"
 #include "failover/spread.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum {
@@ -78,6 +80,7 @@ static void spread_leaders(struct failover *node)
     enum spread_verdict verdict = judge_preferred(node, member);
     if (verdict != SPREAD_WAIT) node->leader.preferred.fit_since_ms = now_ms;
     if (verdict != SPREAD_HAND_OVER) return;
+    assert(member->id != node->id && !member->declines); /* F18 */
     err_t e = transfer_begin(node, member->id, TRANSFER_ROUTINE);
     if (e) {
         err_drop(e, "it is tried again after the same wait");
@@ -90,26 +93,37 @@ static void spread_leaders(struct failover *node)
              member->id, member->address);
 }
 
+static struct handover_faults find_faults(struct failover *node, const struct in_sync_set *set,
+                                          const struct peer *next)
+{
+    if (!next) return (struct handover_faults){0};
+    struct handover_facts facts = {
+        .leader = {broker_reaches_name_server(node->broker), node->lacks.tier,
+                   in_sync_set_can_spare_leader(set)},
+        .next = {next->is_registered, next->lacks_tier, next->pace.is_slow},
+        .has_slow_link = set->has_slow_link,
+    };
+    struct handover_faults faults = handover_find_faults(&facts);
+    /* F17: the tier cannot make the leadership circle. */
+    assert(!next->lacks_tier || (!faults.lacks_tier && (!faults.is_slow || node->lacks.tier)));
+    return faults;
+}
+
 void handover_step(struct failover *node)
 {
     const struct in_sync_set *set = in_sync_now(node);
     const struct peer *next = in_sync_set_successor(set);
-    bool is_registered = broker_reaches_name_server(node->broker);
-    bool has_successor = next && next->is_registered;
-    bool would_hand_back = has_successor && next->lacks_tier && !node->lacks.tier;
-    bool is_unfit = has_successor && node->lacks.tier && !next->lacks_tier;
-    bool is_slow = has_successor && !would_hand_back &&
-                   (set->has_slow_link || !next->pace.is_slow) && in_sync_set_can_spare_leader(set);
+    struct handover_faults faults = find_faults(node, set, next);
     /* A replica counts as slow for a while after it was, which is no reason to move. */
-    const struct pace *pace = is_slow && set->has_slow_link ? &next->pace : &set->pace;
+    const struct pace *pace = faults.is_slow && set->has_slow_link ? &next->pace : &set->pace;
     bool is_still_slow = node_now(node) - pace->was_slow_ms < PACE_WINDOW_MS;
-    if (is_due(node, &node->unregistered, has_successor && !is_registered, UNREGISTERED_MS)) {
+    if (is_due(node, &node->unregistered, faults.is_unregistered, UNREGISTERED_MS)) {
         hand_over(node, &node->unregistered, UNREGISTERED_PAUSE_MS,
                   "this leader cannot register with any name server, and that replica can");
-    } else if (is_due(node, &node->without_tier, is_unfit, WITHOUT_TIER_MS)) {
+    } else if (is_due(node, &node->without_tier, faults.lacks_tier, WITHOUT_TIER_MS)) {
         hand_over(node, &node->without_tier, 0,
                   "this leader cannot read its group's tier and backup, and that replica can");
-    } else if (is_due(node, &node->slow, is_slow, SLOW_MS) && is_still_slow) {
+    } else if (is_due(node, &node->slow, faults.is_slow, SLOW_MS) && is_still_slow) {
         hand_over(node, &node->slow, SLOW_PAUSE_MS,
                   set->has_slow_link
                       ? "the network of this leader is much slower than its followers'"
@@ -117,5 +131,6 @@ void handover_step(struct failover *node)
     } else if (node->cfg->broker.shards > 1) {
         spread_leaders(node);
     }
-    bandwidth_probe_ask(node, set->has_slow_link && is_slow && !is_paused(node, &node->slow));
+    bandwidth_probe_ask(node,
+                        set->has_slow_link && faults.is_slow && !is_paused(node, &node->slow));
 }

@@ -83,6 +83,22 @@ TEST(in_sync_set, a_follower_does_not_lag_while_the_leaders_disk_is_as_slow)
     EXPECT_TEXT(propose(), "1,2");
 }
 
+TEST(in_sync_set, only_a_followers_present_wait_is_compared_with_the_leaders)
+{
+    begin(2, "123");
+    struct peer *peer = in_sync_set_find(&set, 3);
+    report(3, 150);
+    set.facts.now_ms += SEND_TIMEOUT_MS;
+    set.pace = (struct pace){.goal_offset = 300, .goal_ms = set.facts.now_ms - 100};
+    EXPECT(in_sync_set_is_lagging(&set, peer));
+    peer->pace = (struct pace){.goal_offset = 200, .goal_ms = set.facts.now_ms - 200};
+    EXPECT(!in_sync_set_is_lagging(&set, peer));
+    peer->pace.goal_ms--;
+    EXPECT(in_sync_set_is_lagging(&set, peer));
+    peer->pace = (struct pace){.goal_ms = set.facts.now_ms}; /* No wait is being measured. */
+    EXPECT(in_sync_set_is_lagging(&set, peer));
+}
+
 TEST(in_sync_set, a_dropped_member_counts_until_the_new_record_is_read)
 {
     begin(2, "123");
@@ -201,6 +217,18 @@ TEST(in_sync_set, the_successor_has_disk_space_and_then_the_longest_log)
     EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 3));
     in_sync_set_find(&set, 3)->lacks_space = true;
     EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 2));
+}
+
+TEST(in_sync_set, a_replica_without_the_tier_succeeds_only_before_one_without_space)
+{
+    begin(2, "123");
+    report(2, 150);
+    report(3, 200);
+    group_member_by_id(&record, 3)->lacks.tier = true;
+    load(&record);
+    EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 2));
+    in_sync_set_find(&set, 2)->lacks_space = true;
+    EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 3));
 }
 
 TEST(in_sync_set, a_replica_that_has_just_connected_is_the_last_choice_as_successor)

@@ -2,8 +2,10 @@
 #include "failover/node.h"
 
 #include "base/log.h"
+#include "failover/handover_rules.h"
 #include "store/replica.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 static void report(struct failover *node, int64_t id, int64_t lag_bytes, const char *text)
@@ -65,19 +67,21 @@ void slow_replicas_step(struct failover *node)
     check_own_link(node);
 }
 
-/* With the default silence, the next leader serves before a client's first attempt ends at 3 s.
- * A handover helps only if another disk is quicker, which is not so where all share one. So a
- * follower must have stored what was appended well after the stall began. */
 bool slow_replicas_must_hand_over(struct failover *node)
 {
     const struct leader *leader = &node->leader;
-    int64_t limit_ms = 3 * node->silence_ms / 2, since_ms = leader->disk.progress_ms;
-    if (!leader->disk.is_stalled || node_now(node) - since_ms <= limit_ms) return false;
-    for (size_t i = 0; i < leader->set.count; i++) {
+    for (size_t i = 0; leader->disk.is_stalled && i < leader->set.count; i++) {
         const struct peer *peer = &leader->set.peers[i];
-        bool is_ahead =
-            peer->offset > leader->disk.durable && peer->caught_up_ms > since_ms + limit_ms / 2;
-        if (is_ahead && in_sync_set_is_healthy(in_sync_now(node), peer)) return true;
+        struct stall_facts facts = {
+            .stalled_ms = node_now(node) - leader->disk.progress_ms,
+            .silence_ms = node->silence_ms,
+            .caught_up_ms = peer->caught_up_ms - leader->disk.progress_ms,
+            .is_ahead = peer->offset > leader->disk.durable,
+            .is_healthy = in_sync_set_is_healthy(in_sync_now(node), peer),
+        };
+        if (!handover_cures_stall(&facts)) continue;
+        assert(peer->recorded); /* F3 */
+        return true;
     }
     return false;
 }

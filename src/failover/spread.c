@@ -3,6 +3,9 @@
  * The problem: each shard is a failover group that elects alone. The host that starts first, or
  * fails last, leads all of them, and does most of the cluster's work.
  *
+ * For example, three shards are led from host a after a restart. A minute later, shard 1 hands over
+ * to b, and shard 2 to c.
+ *
  * The rule: shard N prefers the Nth host in the order of the addresses. All shards have the same
  * hosts, so they prefer different ones without knowing of each other. A leader hands over only to
  * that replica, and that replica never hands over for this reason, so the rule alone cannot circle.

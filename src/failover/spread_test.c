@@ -39,6 +39,24 @@ TEST(spread, only_a_replica_that_has_long_been_fit_gets_the_leadership)
     }
 }
 
+TEST(spread, any_doubt_about_the_replica_prevents_the_handover)
+{
+    for (unsigned doubts = 0; doubts < 1 << 8; doubts++) {
+        struct spread_facts facts = {
+            .is_leader = doubts & 1,
+            .declines = doubts & 2,
+            .is_healthy = !(doubts & 4),
+            .is_slow = doubts & 8,
+            .is_registered = !(doubts & 16),
+            .lacks_tier = doubts & 32,
+            .etcd_ms = doubts & 64 ? SPREAD_ETCD_MAX_MS + 1 : 0,
+            .fit_ms = doubts & 128 ? MINUTE_MS - 1 : MINUTE_MS,
+            .silence_ms = 1200,
+        };
+        EXPECT_EQ(spread_decide(&facts) == SPREAD_HAND_OVER, !doubts);
+    }
+}
+
 /* A member whose address begins with "-" is removed. */
 TEST(spread, shards_take_the_hosts_in_turn_whatever_their_ids)
 {
