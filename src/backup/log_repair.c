@@ -147,8 +147,11 @@ static enum store_copy wait_or_give_up(struct backup_writer *w, const struct sto
 {
     struct log_repair *r = &w->repair;
     int64_t now_ms = tasks_mono_ms(w->tasks);
-    if (!damage->is_certain || now_ms - r->absent_ms >= ABSENT_WAIT_MS) {
-        if (damage->is_certain && !r->retry_ms) r->retry_ms = now_ms + REMINDER_MS;
+    /* Perhaps no record ever began there, so consumers do not wait for it. */
+    if (!damage->is_certain) return STORE_COPY_NONE;
+    /* Consumers go on after a long outage, but the record is still repaired when it ends. */
+    if (now_ms - r->absent_ms >= ABSENT_WAIT_MS) {
+        if (!r->retry_ms) r->retry_ms = now_ms + REMINDER_MS;
         return STORE_COPY_NONE;
     }
     if (now_ms >= r->warn_ms && now_ms - r->absent_ms > 3 * FAILURE_PAUSE_MS) {
