@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from kit import skylark
+
 ROOT = Path(__file__).resolve().parents[3]
 CACHE = (ROOT / "build/platforms").resolve()
 CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWNET = 0x20000, 0x20000000, 0x40000000
@@ -79,11 +81,14 @@ def passes(name: str, check: Callable[[], None]) -> bool:
 def work_directory() -> Iterator[Path]:
     """Gives a temporary directory, which is kept after a failure."""
     directory = Path(tempfile.mkdtemp(prefix="skylark-platform-"))
+    earlier = set(skylark.started)
     try:
         yield directory
     except BaseException:
         print(f"files are in {directory}", flush=True)
         raise
+    for process in set(skylark.started) - earlier:
+        process.kill()  # A server such as MinIO would keep creating files there.
     shutil.rmtree(directory)
 
 
