@@ -101,13 +101,15 @@ member_field() {
 }
 
 try_member_change() { reply=$(etcd_root member "$@" 2>&1); }
+try_member_list() { listed=$(etcd_root member list 2> /dev/null) && members=$listed; }
 
 # etcd refuses a change that would cost its majority, and any for 5 s after a member has connected.
 change_member() {
     within 30 try_member_change "$@" || fail "etcd refuses 'member $*': $reply" \
         "Start or install the other hosts, and run this again." \
         "If one is lost, use: skylark cluster init --add NEW --replace LOST"
-    members=$(etcd_root member list)
+    # If the removed member was the leader, the others first elect a new one.
+    within 30 try_member_list || fail "etcd no longer answers after 'member $*'. Run this again."
 }
 
 remove_member() {
@@ -221,7 +223,7 @@ try_promotion() {
         [ "$voter" = "$host" ] || [ -z "$(member_field "$voter" 5)" ] ||
             ! (asked=$voter && try_member_change promote "$(member_field "$host" 1)") || return 0
     done
-    listed=$(etcd_root member list 2> /dev/null) && members=$listed && ! is_learner
+    try_member_list && ! is_learner
 }
 
 # A learner does not count for the majority, so the cluster can lose a host at each step.
