@@ -234,22 +234,26 @@ static void markdown_restricted(void)
     for (size_t at = 0; config_next_key(&at, &k);) {
         const char *accepted, *reason = config_restriction(k.owner, slice_text(k.name), &accepted);
         if (!k.ignored || !reason) continue;
-        printf("| `%s` | %s | %s | %s |\n", k.name, owners_text(k.owner, owners),
-               accepted[0] ? accepted : "empty", reason);
+        printf("| `%s` | %s | ", k.name, owners_text(k.owner, owners));
+        for (const char *c = accepted[0] ? accepted : "empty"; *c; c++) {
+            if (*c == '|') putchar('\\'); /* It would end the cell. */
+            putchar(*c);
+        }
+        printf(" | %s |\n", reason);
     }
 }
 
-/* Each role has its own table. */
 static void markdown_ignored(void)
 {
     struct config_key k;
     printf("\n## Keys of Apache RocketMQ that are accepted and have no effect\n");
     for (int i = 1; i < ROLES; i++) {
-        printf("\n| key of the role %s |\n| --- |\n", roles[i].name);
-        for (size_t at = 0; config_next_key(&at, &k);) {
+        printf("\n### Ignored by the %s\n", roles[i].name);
+        for (size_t at = 0, count = 0; config_next_key(&at, &k);) {
             const char *accepted, *reason = config_restriction(k.owner, slice_text(k.name), &accepted);
-            if (k.ignored && !reason && k.owner & roles[i].owner) printf("| `%s` |\n", k.name);
+            if (k.ignored && !reason && k.owner & roles[i].owner) printf("%s`%s`", count++ ? ",\n" : "", k.name);
         }
+        putchar('\n');
     }
 }
 

@@ -41,6 +41,8 @@ def config_keys(binary):
     for line in run(binary, "config", "list", "--markdown").splitlines():
         if line.startswith("## "):
             roles = [role for role in ROLES if role == line[3:].lower()] or ROLES
+        elif ignored := re.fullmatch(r"`([\w.]+)`,?", line):
+            yield f"key {ignored[1]}"
         elif row := re.match(r"\| `([\w.]+)` \|", line):
             cells = [cell.strip() for cell in line.split("|")]
             yield f"key {row[1]}"
