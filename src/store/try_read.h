@@ -18,6 +18,10 @@ bool store_try_read(struct store *s, const struct read_request *request,
 bool store_try_entries(struct store *s, struct slice topic, int32_t queue_id, int64_t from,
                        size_t max, struct store_entry *out, size_t *out_count) MUST_CHECK;
 
+/* If no valid record begins there, the result is true and `out` is empty. After false it is empty
+ * too. The caller releases it. */
+bool store_try_record_at(struct store *s, int64_t log_offset, struct pinned *out) MUST_CHECK;
+
 /* --- After false, these leave their output unchanged. --- */
 
 bool store_try_min_offset(struct store *s, struct slice topic, int32_t queue_id,
@@ -33,7 +37,30 @@ bool store_try_offset_by_time(struct store *s, struct slice topic, int32_t queue
                               int64_t store_ms, enum time_boundary boundary,
                               int64_t *out) MUST_CHECK;
 
+bool store_try_is_recent(struct store *s, struct slice topic, int32_t queue_id,
+                         int64_t queue_offset, bool *out) MUST_CHECK;
+
+bool store_try_time_of(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset,
+                       int64_t *out_ms) MUST_CHECK;
+
 bool store_try_time_near(struct store *s, struct slice topic, int32_t queue_id,
                          int64_t queue_offset, int64_t *out_ms) MUST_CHECK;
+
+/* --- What was missed --- */
+
+enum store_miss {
+    STORE_MISS_NONE,
+    STORE_MISS_OWN,
+    STORE_MISS_EARLIER, /* It was pending before this read. */
+};
+
+/* As store_try_min_offset(), for a function that fetches in the background. It must leave an
+ * earlier miss pending, because its caller may not have noticed that one yet. */
+enum store_miss store_try_own_min_offset(struct store *s, struct slice topic, int32_t queue_id,
+                                         int64_t *out) MUST_CHECK;
+
+/* Returns whether the read that has just returned false needs the tier, and not the local disk. It
+ * is a bug to call this without a pending miss. */
+bool store_miss_is_in_tier(const struct store *s);
 
 #endif

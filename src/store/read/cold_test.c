@@ -207,6 +207,36 @@ TEST(cold, a_checked_read_gives_no_value_until_its_bytes_are_fetched)
     store_fixture_free(f);
 }
 
+TEST(cold, a_checked_read_tells_a_cold_record_from_a_missing_one)
+{
+    struct store_fixture *f = filled(MESSAGES);
+    struct pinned record;
+    store_fixture_evict(f);
+    EXPECT(!store_try_record_at(f->store, 0, &record));
+    do {
+        EXPECT(!record.bytes.n && !store_miss_is_in_tier(f->store));
+        store_fixture_fetch(f);
+    } while (!store_try_record_at(f->store, 0, &record));
+    EXPECT(record.bytes.n > 0);
+    pin_release(&record);
+    EXPECT(store_try_record_at(f->store, store_log_max(f->store), &record) && !record.bytes.n);
+    store_fixture_free(f);
+}
+
+TEST(cold, a_checked_read_tells_its_own_miss_from_an_earlier_one)
+{
+    struct store_fixture *f = filled(MESSAGES);
+    int64_t store_ms, min = -7;
+    store_fixture_evict(f);
+    EXPECT(!store_try_time_of(f->store, SLICE("Odd"), 0, 3, &store_ms));
+    EXPECT_EQ(store_try_own_min_offset(f->store, SLICE("None"), 0, &min), STORE_MISS_EARLIER);
+    EXPECT(min == -7 && store_is_cold(f->store));
+    store_forget_cold(f->store);
+    EXPECT_EQ(store_try_own_min_offset(f->store, SLICE("None"), 0, &min), STORE_MISS_NONE);
+    EXPECT_EQ(min, 0);
+    store_fixture_free(f);
+}
+
 #define WARM(f, call) for ((call); store_is_cold((f)->store); (call)) store_fixture_fetch(f)
 
 TEST(cold, times_places_and_ends_are_the_same_as_when_all_is_in_memory)
