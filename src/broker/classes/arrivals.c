@@ -6,7 +6,6 @@
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
 #include "broker/intake/half.h"
-#include "broker/progress/progress.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
 
@@ -25,8 +24,7 @@ static bool awaits_level(struct broker *b, const struct arrivals *arrivals)
 {
     for (int32_t id = 0; id < levels_count(b); id++) {
         if (!arrivals->level_ends[id]) continue;
-        int64_t first = levels_first_waiting(b, id + 1);
-        if (progress_fetch_if_cold(b) || first < arrivals->level_ends[id]) return true;
+        if (levels_first_waiting(b, id + 1) < arrivals->level_ends[id]) return true;
     }
     return false;
 }
@@ -75,7 +73,6 @@ int64_t arrivals_at_most(const struct subscription_class *class)
         if (now.level_ends[id])
             count += at_least_zero(now.level_ends[id] - levels_first_waiting(b, id + 1));
     }
-    if (progress_fetch_if_cold(b)) return -1;
     return feature_timed(b) ? count + count_timers(class) : count;
 }
 

@@ -13,6 +13,7 @@
 #include "broker/replicated/replicated.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 #define COMMITTER SLICE("classes")
 
@@ -76,9 +77,11 @@ static bool is_owed(const struct subscription_class *other, const struct subscri
 bool class_starts_at_zero(struct store *store, struct slice topic, int32_t queue_id)
 {
     store_forget_cold(store); /* An earlier reader's miss says nothing about this read. */
-    bool young =
-        store_min_offset(store, topic, queue_id) <= 0 && store_is_recent(store, topic, queue_id, 0);
-    if (!store_is_cold(store)) return young;
+    int64_t first;
+    bool is_young = false;
+    if (store_try_min_offset(store, topic, queue_id, &first) &&
+        (first > 0 || store_try_is_recent(store, topic, queue_id, 0, &is_young)))
+        return is_young;
     store_forget_cold(store);
     return false;
 }

@@ -10,6 +10,7 @@
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -36,25 +37,26 @@ static void count_record(struct drop_preview *p, const struct transfer *t, const
     if (effect == DROP_PASSES_ON) p->count.inherited += messages;
 }
 
-/* Counts nothing if it leaves the store cold. */
-static void count_batch(struct drop_preview *p, const struct transfer *t)
+/* Returns false after a cold read. */
+static MUST_CHECK bool count_batch(struct drop_preview *p, const struct transfer *t)
 {
     struct store *store = p->walk.broker->store;
     struct read_request request = {t->topic,      p->queue_id, p->offset,
                                    READ_MESSAGES, READ_BYTES,  READ_MESSAGES};
     struct read_result result;
     struct message m;
-    store_read(store, &request, &result);
-    for (size_t i = 0; !store_is_cold(store) && i < result.slices; i++) {
+    if (!store_try_read(store, &request, &result)) return false;
+    for (size_t i = 0; i < result.slices; i++) {
         struct slice rest = result.slice[i].bytes;
         while (rest.n && record_read(rest, &m) == RECORD_WHOLE) {
             count_record(p, t, &m);
             rest = slice_skip(rest, record_read_size(&m));
         }
     }
-    if (!store_is_cold(store) && result.next_offset > p->offset) p->offset = result.next_offset;
+    if (result.next_offset > p->offset) p->offset = result.next_offset;
     p->walk.budget -= (int64_t)READ_MESSAGES * COST_OF_READ;
     read_result_release(&result);
+    return true;
 }
 
 static enum walk_result count_topic(struct drop_preview *p, const struct transfer *t)
@@ -66,8 +68,7 @@ static enum walk_result count_topic(struct drop_preview *p, const struct transfe
         struct queue_progress at = progress_of_queue(b, &queue, PROGRESS_NO_WAIT);
         if (p->offset < at.next) p->offset = at.next;
         if (p->offset < at.max_offset && walk_may_read(&p->walk)) {
-            count_batch(p, t);
-            if (store_is_cold(b->store)) return WALK_COLD;
+            if (!count_batch(p, t)) return WALK_COLD;
             continue;
         }
         if (p->offset < at.max_offset) p->count.unchecked += at.max_offset - p->offset;

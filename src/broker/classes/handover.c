@@ -19,6 +19,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 enum { FILTERED_SCAN = 4096 };
 enum { BATCH_MESSAGES = 64, BATCH_BYTES = 1 << 20, CURSOR_SUFFIX_BYTES = SUBSCRIPTION_ID_TEXT };
@@ -294,7 +295,7 @@ static void on_tier_read(struct disk_wait *wait, bool stopping)
 enum batch_result handover_wait_for_disk(struct classes *table)
 {
     struct handover *batch = &table->handover;
-    batch->busy = !store_needs_tier(table->broker->store);
+    batch->busy = !store_miss_is_in_tier(table->broker->store);
     if (batch->busy) {
         batch->disk.go_on = on_fetched;
         disk_wait(table->broker, &batch->disk);
@@ -330,11 +331,8 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
         request.max_scan = (int32_t)(t->end_offset - offset);
     struct read_result result;
     batch->busy = true;
-    store_read(table->broker->store, &request, &result);
-    if (store_is_cold(table->broker->store)) {
-        read_result_release(&result);
+    if (!store_try_read(table->broker->store, &request, &result))
         return handover_wait_for_disk(table);
-    }
     buf_clear(&batch->topic);
     buf_put_slice(&batch->topic, t->topic);
     buf_clear(&batch->cursor);

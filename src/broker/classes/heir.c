@@ -13,6 +13,7 @@
 #include "meta/names.h"
 #include "os/server_clock.h"
 #include "store/clock_step.h"
+#include "store/try_read.h"
 
 enum { ROUND_PAUSE_MS = 500, STUCK_PAUSE_MS = 5000, SKIP_WAIT_MS = 60000 };
 
@@ -218,9 +219,10 @@ static bool follow_covering_successor(const struct subscription_class *class, st
 static enum batch_result set_start(const struct transfer *t, int32_t id)
 {
     struct broker *b = class_broker(t->from);
-    int64_t offset =
-        store_offset_by_time(b->store, t->topic, id, t->from->created_ms, BOUNDARY_LOWER);
-    if (store_is_cold(b->store)) return handover_wait_for_disk(t->from->group->table);
+    int64_t offset;
+    if (!store_try_offset_by_time(b->store, t->topic, id, t->from->created_ms, BOUNDARY_LOWER,
+                                  &offset))
+        return handover_wait_for_disk(t->from->group->table);
     offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset > 0 ? offset : 0);
     return offsets_query(b->offsets, t->topic, t->cursor, id) < 0 ? BATCH_STOPPED : BATCH_HAS_MORE;
 }

@@ -10,6 +10,7 @@
 #include "broker/pop/progress.h"
 #include "broker/topic_peers.h"
 #include "codec/remoting/requests.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -41,17 +42,18 @@ static struct subscription_class *find_class(const struct peer_check *check)
 /* --- moving offsets back --- */
 
 /* Returns false if the store is cold. */
-static bool rewind_queue(const struct subscription_class *class, const struct group_queue *queue,
-                         int64_t since_ms)
+static MUST_CHECK bool rewind_queue(const struct subscription_class *class,
+                                    const struct group_queue *queue, int64_t since_ms)
 {
     struct broker *b = class_broker(class);
     struct slice topic = queue->topic;
     int32_t id = queue->queue_id;
     const struct queue_offsets *known = offsets_of_queue(b->offsets, topic, queue->group, id);
     if (!known || known->committed <= 0) return true;
-    int64_t offset = store_offset_by_time(b->store, topic, id, since_ms, BOUNDARY_LOWER);
-    int64_t stored_ms = store_time_of(b->store, topic, id, offset);
-    if (store_is_cold(b->store)) return false;
+    int64_t offset, stored_ms;
+    if (!store_try_offset_by_time(b->store, topic, id, since_ms, BOUNDARY_LOWER, &offset) ||
+        !store_try_time_of(b->store, topic, id, offset, &stored_ms))
+        return false;
     if (offset >= known->committed || stored_ms > class->created_ms) return true;
     struct popped_state first;
     if (pop_progress_first(b, queue, &first) && first.queue_offset < offset) return true;
@@ -65,7 +67,8 @@ static bool rewind_queue(const struct subscription_class *class, const struct gr
 }
 
 /* Returns false if the store is cold. */
-static bool rewind_class(struct peer_check *check, const struct subscription_class *class)
+static MUST_CHECK bool rewind_class(struct peer_check *check,
+                                    const struct subscription_class *class)
 {
     struct broker *b = class_broker(class);
     for (; check->filter_index < class->set->count; check->filter_index++) {

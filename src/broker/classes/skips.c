@@ -212,7 +212,7 @@ const struct skip_total *skips_total(const struct broker *b, struct slice name)
 void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group_queue *queue,
                      int64_t queue_offset, const struct read_result *result)
 {
-    if (!b->members.disagreements || store_is_cold(b->store)) return;
+    if (!b->members.disagreements) return;
     if (result->status != READ_FOUND && result->status != READ_NO_MATCH) return;
     if (slice_starts(queue->topic, SLICE("%"))) return;
     struct group_skips *group = check_group(b, queue->group);

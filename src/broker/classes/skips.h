@@ -18,7 +18,8 @@ enum skip_verdict {
     SKIP_CERTAIN,
 };
 
-/* Notes a read from `queue_offset` on that a consumer on this connection gets. */
+/* Notes a read from `queue_offset` on that a consumer on this connection gets. The read must not
+ * have been cold. */
 void skips_note_read(struct broker *b, struct rpc_conn *conn, const struct group_queue *queue,
                      int64_t queue_offset, const struct read_result *result);
 

@@ -14,7 +14,7 @@
 #include "codec/handle/pop_info.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
-#include "store/topic_retention.h"
+#include "store/try_read.h"
 
 /* A running consumer repeats its long poll within QUIET_MS. */
 enum { QUIET_MS = 60000, BATCH_PAUSE_MS = 10, ROWS_PER_TURN = WALK_BUDGET / COST_OF_READ };
@@ -85,8 +85,10 @@ bool stranded_is_hidden(struct broker *b, struct slice topic, int32_t queue_id)
 {
     int64_t end = store_max_offset(b->store, topic, queue_id);
     if (progress_stored_before(b, topic, queue_id, end)) return false;
-    bool is_hidden = store_hidden_from(b->store, topic, queue_id) < end;
-    return progress_fetch_if_cold(b) || is_hidden;
+    int64_t first;
+    if (store_try_hidden_from(b->store, topic, queue_id, &first)) return first < end;
+    progress_prefetch(b);
+    return true;
 }
 
 /* --- rounds over the offsets --- */

@@ -21,6 +21,7 @@
 #include "meta/delay_offsets.h"
 #include "os/server_clock.h"
 #include "store/hold.h"
+#include "store/try_read.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -317,18 +318,16 @@ static bool deliver(struct level *v, const struct store_entry *entry, bool due)
     struct broker *b = v->levels->broker;
     struct pinned record;
     struct message m;
-    err_t e = store_record_at(b->store, entry->log_offset, &record);
-    if (e && store_is_cold(b->store)) {
-        err_free(e);
+    if (!store_try_record_at(b->store, entry->log_offset, &record)) {
         wait_for_disk(v);
         return false;
     }
-    const char *why = e ? "the message's commit log record is deleted or corrupt"
+    const char *why = !record.bytes.n ? "the message's commit log record is deleted or corrupt"
         : intake_due(b, record.bytes, SLICE(DELAY_LEVELS_TOPIC), entry->queue_offset, &m);
-    bool found = !e, came = !why && has_come(v, entry, &m);
+    bool came = !why && has_come(v, entry, &m);
     bool is_dropped = !why && !came && due && breaks_drop_delayed(b, record.bytes);
-    if (!why && !came && due && !is_dropped) e = append(v, entry, &m);
-    if (found) pin_release(&record);
+    err_t e = !why && !came && due && !is_dropped ? append(v, entry, &m) : NULL;
+    pin_release(&record);
     if (came) return pass_what_came(v, entry);
     if (is_dropped) {
         v->levels->messages++;
@@ -336,7 +335,6 @@ static bool deliver(struct level *v, const struct store_entry *entry, bool due)
         return true;
     }
     if (!due) {
-        err_free(e);
         wait_for(v, entry);
         return false;
     }
@@ -385,15 +383,14 @@ static err_t append_skipped(struct level *v, const struct store_entry *entry, co
     return NULL;
 }
 
-static bool take_skipped(struct skipped *skipped, const struct store_entry *entry)
+static enum take_result take_skipped(struct skipped *skipped, const struct store_entry *entry)
 {
     struct level *v = LIST_OWNER(skipped, struct level, skipped);
     struct broker *b = skipped->broker;
-    struct pinned record = {.release = NULL};
+    struct pinned record;
     struct message m;
-    if (entry->tag_hash > tasks_wall_ms(b->tasks) || v->skipped_appends >= ON_THEIR_WAY_MAX) return false;
-    err_drop(store_record_at(b->store, entry->log_offset, &record), "the record is fetched, or logged as lost");
-    if (store_is_cold(b->store)) return false;
+    if (entry->tag_hash > tasks_wall_ms(b->tasks) || v->skipped_appends >= ON_THEIR_WAY_MAX) return TAKE_LATER;
+    if (!store_try_record_at(b->store, entry->log_offset, &record)) return TAKE_COLD;
     const char *why = intake_due(b, record.bytes, SLICE(DELAY_LEVELS_TOPIC), entry->queue_offset, &m);
     err_t e = why || has_come(v, entry, &m) || breaks_drop_delayed(b, record.bytes) ? NULL : append_skipped(v, entry, &m);
     pin_release(&record);
@@ -401,7 +398,7 @@ static bool take_skipped(struct skipped *skipped, const struct store_entry *entr
     if (why) log_undelivered(v, entry, why);
     bool is_done = why || !e;
     err_drop(e, "a refused message is tried again");
-    return is_done;
+    return is_done ? TAKE_DONE : TAKE_LATER;
 }
 
 /* --- one level --- */
@@ -460,8 +457,8 @@ static void end_of_queue(struct level *v)
 static bool skip_what_is_gone(struct level *v)
 {
     struct store *s = v->levels->broker->store;
-    int64_t min = store_min_offset(s, SLICE(DELAY_LEVELS_TOPIC), v->number - 1);
-    if (store_is_cold(s)) {
+    int64_t min;
+    if (!store_try_min_offset(s, SLICE(DELAY_LEVELS_TOPIC), v->number - 1, &min)) {
         wait_for_disk(v);
         return false;
     }
@@ -483,8 +480,8 @@ static void run_level(struct level *v)
     struct store_entry entries[ENTRIES_AT_ONCE];
     if (!v->begun && !skip_what_is_gone(v)) return;
     while (!slice_is_used_up(l)) {
-        size_t n = store_entries(l->broker->store, SLICE(DELAY_LEVELS_TOPIC), v->number - 1, v->next, ENTRIES_AT_ONCE, entries);
-        if (!n && store_is_cold(l->broker->store)) {
+        size_t n;
+        if (!store_try_entries(l->broker->store, SLICE(DELAY_LEVELS_TOPIC), v->number - 1, v->next, ENTRIES_AT_ONCE, entries, &n)) {
             wait_for_disk(v);
             return;
         }

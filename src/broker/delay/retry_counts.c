@@ -6,6 +6,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -55,28 +56,30 @@ static void count_record(struct broker *b, int32_t number, struct slice record)
     retries->end = level->end + 1;
 }
 
-/* Returns false at the level's end, and if the store is cold. */
-static bool count_next(struct broker *b, int32_t number)
+/* Counts the level's records before `end`, as far as the budget lasts. Returns false after a cold
+ * read. */
+static MUST_CHECK bool count_until(struct broker *b, int32_t number, int64_t end, int *budget)
 {
     struct level_counts *level = &feature_retry_counts(b)->levels[number];
-    struct store_entry entry;
-    struct pinned record;
-    if (!store_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), number - 1, level->end, 1, &entry))
-        return false;
-    level->end = entry.queue_offset;
-    err_t e = store_record_at(b->store, entry.log_offset, &record);
-    if (!e) {
-        count_record(b, number, record.bytes);
+    for (; *budget && level->end < end; level->end++, --*budget) {
+        struct store_entry entry;
+        struct pinned record;
+        size_t count;
+        if (!store_try_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), number - 1, level->end, 1,
+                               &entry, &count))
+            return false;
+        if (!count) break;
+        level->end = entry.queue_offset;
+        if (!store_try_record_at(b->store, entry.log_offset, &record)) return false;
+        /* A record that is gone is not delivered either. */
+        if (record.bytes.n) count_record(b, number, record.bytes);
         pin_release(&record);
     }
-    err_drop(e, "a record that is gone is not delivered either");
-    if (store_is_cold(b->store)) return false;
-    level->end++;
     return true;
 }
 
-/* Returns how many records it has read. */
-static int count_level(struct broker *b, int32_t number, int budget)
+/* Returns false after a cold read. */
+static MUST_CHECK bool count_level(struct broker *b, int32_t number, int *budget)
 {
     struct level_counts *level = &feature_retry_counts(b)->levels[number];
     int64_t first = levels_first_waiting(b, number);
@@ -87,10 +90,7 @@ static int count_level(struct broker *b, int32_t number, int budget)
         level->omitted_end = end - RETRY_COUNTS_BACKLOG_MAX / 2;
         restart_at(level, level->omitted_end);
     }
-    int read = 0;
-    while (read < budget && level->end < end && count_next(b, number))
-        read++;
-    return read;
+    return count_until(b, number, end, budget);
 }
 
 static void count_levels(void *ctx)
@@ -98,9 +98,10 @@ static void count_levels(void *ctx)
     struct retry_counts *counts = ctx;
     struct broker *b = counts->broker;
     int budget = RECORDS_PER_TURN;
-    for (int32_t n = 1; n <= levels_count(b) && budget && !store_is_cold(b->store); n++)
-        budget -= count_level(b, n, budget);
-    counts->awaits_disk = store_is_cold(b->store);
+    bool is_cold = false;
+    for (int32_t n = 1; n <= levels_count(b) && budget && !is_cold; n++)
+        is_cold = !count_level(b, n, &budget);
+    counts->awaits_disk = is_cold;
     if (counts->awaits_disk) {
         disk_wait(b, &counts->disk);
     } else if (!budget) {

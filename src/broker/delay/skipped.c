@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "broker/disk/tier_reads.h"
 #include "store/tiered_waiting.h"
+#include "store/try_read.h"
 
 #include <inttypes.h>
 
@@ -43,28 +44,32 @@ static void on_fetched(struct disk_wait *wait, bool is_stopping)
     wake(s, 0);
 }
 
-/* Returns false if the range's first message stays. */
-static bool take_first(struct skipped *s)
+static MUST_CHECK enum take_result take_first(struct skipped *s)
 {
     struct store_entry entry;
     struct range range = *range_at(s, s->at);
-    if (!store_entries(s->broker->store, slice_text(s->topic), s->queue_id, range.from, 1, &entry))
-        return false;
-    if (entry.queue_offset < range.end && !s->take(s, &entry)) return false;
+    size_t count;
+    if (!store_try_entries(s->broker->store, slice_text(s->topic), s->queue_id, range.from, 1,
+                           &entry, &count))
+        return TAKE_COLD;
+    if (!count) return TAKE_LATER;
+    enum take_result result = entry.queue_offset < range.end ? s->take(s, &entry) : TAKE_DONE;
+    if (result != TAKE_DONE) return result;
     range_at(s, s->at)->from = entry.queue_offset + 1;
-    if (entry.queue_offset + 1 < range.end) return true;
+    if (entry.queue_offset + 1 < range.end) return TAKE_DONE;
     *range_at(s, s->at) = *range_at(s, count_ranges(s) - 1);
     s->ranges.n -= sizeof range;
     if (!skipped_has_any(s)) s->emptied(s);
-    return true;
+    return TAKE_DONE;
 }
 
 static void retry(void *ctx)
 {
     struct skipped *s = ctx;
     for (int steps = 0; steps < STEPS_PER_TURN && s->at < count_ranges(s); steps++) {
-        if (take_first(s)) continue;
-        if (store_is_cold(s->broker->store)) {
+        enum take_result result = take_first(s);
+        if (result == TAKE_DONE) continue;
+        if (result == TAKE_COLD) {
             s->is_fetching = true;
             s->fetch.go_on = on_fetched;
             disk_wait(s->broker, &s->fetch);

@@ -9,13 +9,15 @@
 
 #include "broker/disk/disk.h"
 
+/* What a reader has done with a queue entry. Unless it is done, it needs the entry again. */
+enum take_result { TAKE_DONE, TAKE_LATER, TAKE_COLD };
+
 /* Embedded in the reader, who sets the first five fields and zeroes the others. */
 struct skipped {
     struct broker *broker;
     const char *topic;
     int32_t queue_id;
-    /* Returns false after a cold read, or to get the entry again later. */
-    bool (*take)(struct skipped *skipped, const struct store_entry *entry);
+    enum take_result (*take)(struct skipped *skipped, const struct store_entry *entry);
     void (*emptied)(struct skipped *skipped);
 
     struct buf ranges;

@@ -11,6 +11,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "codec/stored/timer_order.h"
+#include "store/try_read.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -229,14 +230,9 @@ static void send(struct timed *t, struct timed_delivery *d, struct slice record)
 }
 
 /* False: not in memory. Gone for good: record->bytes is empty. */
-static bool get_record(struct timed *t, const struct timer_unit *u, struct pinned *record)
+static MUST_CHECK bool get_record(struct timed *t, const struct timer_unit *u, struct pinned *record)
 {
-    struct store *s = t->broker->store;
-    *record = (struct pinned){.bytes = {NULL, 0}};
-    err_t e = store_record_at(s, u->log_offset, record);
-    bool cold = e && store_is_cold(s);
-    err_free(e);
-    return !cold;
+    return store_try_record_at(t->broker->store, u->log_offset, record);
 }
 
 static struct timed_delivery *delivery_new(struct timed *t, struct timed_slot *s, const struct timer_unit *u)
@@ -344,7 +340,7 @@ static void note_recall(struct timed_slot *s, const struct message *m)
 }
 
 /* Messages that take others back. False: one is not in memory. */
-static bool collect_deletes(struct timed *t, struct timed_slot *s)
+static MUST_CHECK bool collect_deletes(struct timed *t, struct timed_slot *s)
 {
     for (; s->deletes_done < unit_count(s); s->deletes_done++) {
         struct timer_unit u = unit_at(s, s->deletes_done);
@@ -399,7 +395,7 @@ static void recount_deletes(struct timed *t, struct timed_slot *s)
 /* Returns whether the last read needs a failing tier, and need not be waited for. */
 static bool skips_tier(struct timed *t)
 {
-    if (!t->tier_fails || t->parked_count >= TIMED_PARKED_MAX || !store_needs_tier(t->broker->store)) return false;
+    if (!t->tier_fails || t->parked_count >= TIMED_PARKED_MAX || !store_miss_is_in_tier(t->broker->store)) return false;
     store_forget_cold(t->broker->store);
     return true;
 }

@@ -8,6 +8,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "store/tiered_waiting.h"
+#include "store/try_read.h"
 
 #include <inttypes.h>
 
@@ -152,24 +153,22 @@ static bool seeks_copies(const struct timed *t)
 }
 
 /* Continues the search for rolled copies. Returns false if it must wait for the disk. */
-static bool seek_copies(struct timed *t)
+static MUST_CHECK bool seek_copies(struct timed *t)
 {
     struct store *s = t->broker->store;
     for (int looks = 0; looks < TIMED_LOOKS && seeks_copies(t); looks++) {
         struct store_entry entry;
         struct pinned record;
         struct timed_message m;
-        if (!store_entries(s, SLICE(TIMER_TOPIC), 0, t->rolled.next, 1, &entry)) {
-            if (store_is_cold(s)) return false;
+        size_t n;
+        if (!store_try_entries(s, SLICE(TIMER_TOPIC), 0, t->rolled.next, 1, &entry, &n)) return false;
+        if (!n) {
             t->rolled.next = t->known_until;
             break;
         }
-        err_t e = store_record_at(s, entry.log_offset, &record);
-        bool is_read = !e;
-        err_free(e);
-        if (!is_read && store_is_cold(s)) return false;
+        if (!store_try_record_at(s, entry.log_offset, &record)) return false;
         t->rolled.next = entry.queue_offset + 1;
-        if (!is_read) continue;
+        if (!record.bytes.n) continue;
         if (!read_message(record.bytes, entry.queue_offset, &m) && m.out_ms >= t->lost_before_ms)
             rolled_note(&t->rolled, record.bytes);
         pin_release(&record);
@@ -177,21 +176,18 @@ static bool seek_copies(struct timed *t)
     return true;
 }
 
-/* False: its record is not in memory, or the search for rolled copies must come first. */
-static bool look_at(struct timed *t, const struct store_entry *entry)
+/* TAKE_LATER: the search for rolled copies must come first. */
+static MUST_CHECK enum take_result look_at(struct timed *t, const struct store_entry *entry)
 {
     struct broker *b = t->broker;
     struct pinned record;
     struct timed_message m;
-    err_t e = store_record_at(b->store, entry->log_offset, &record);
-    if (e && store_is_cold(b->store)) {
-        err_free(e);
-        return false;
-    }
-    const char *why = e ? "the message's commit log record is deleted or corrupt"
+    if (!store_try_record_at(b->store, entry->log_offset, &record)) return TAKE_COLD;
+    bool is_gone = !record.bytes.n;
+    const char *why = is_gone ? "the message's commit log record is deleted or corrupt"
         : read_message(record.bytes, entry->queue_offset, &m);
     /* read again from the beginning: the oldest are gone, and were delivered */
-    bool expired = e && (t->lost || timed_is_rebuilding(t));
+    bool expired = is_gone && (t->lost || timed_is_rebuilding(t));
     if (why && !expired)
         log_error("timer.not_delivered queue_offset=%" PRId64 " log_offset=%" PRId64 " text=\"%s\"", entry->queue_offset, entry->log_offset, why);
     bool is_doubtful = !why && may_have_rolled(t, &m, entry->queue_offset);
@@ -200,9 +196,8 @@ static bool look_at(struct timed *t, const struct store_entry *entry)
     if (!why && !seeks_copies(t) && !rolled_has_hourly_copy(&t->rolled, record.bytes) &&
         !(is_doubtful && rolled_take(&t->rolled, record.bytes)) && !timed_has_moved(b, record.bytes))
         place(t, &m, entry);
-    if (!e) pin_release(&record);
-    err_free(e);
-    return !seeks_copies(t);
+    pin_release(&record);
+    return seeks_copies(t) ? TAKE_LATER : TAKE_DONE;
 }
 
 bool timed_is_behind(const struct timed *t)
@@ -252,10 +247,10 @@ static void fetched(struct disk_wait *w, bool stopping)
     else if (t->rolled.next < end) t->rolled.next = end;   /* A copy that is not found comes twice. */
 }
 
-static bool take_skipped(struct skipped *skipped, const struct store_entry *entry)
+static enum take_result take_skipped(struct skipped *skipped, const struct store_entry *entry)
 {
     struct timed *t = LIST_OWNER(skipped, struct timed, skipped);
-    if (t->broker->cfg->store.timer_stop_enqueue || t->on_their_way >= TIMED_ON_THEIR_WAY_MAX || !list_empty(&t->retries)) return false;
+    if (t->broker->cfg->store.timer_stop_enqueue || t->on_their_way >= TIMED_ON_THEIR_WAY_MAX || !list_empty(&t->retries)) return TAKE_LATER;
     timed_wake(t, 0);
     return look_at(t, entry);
 }
@@ -284,22 +279,22 @@ void timed_enqueue(struct timed *t)
     struct store_entry entries[ENTRIES_AT_ONCE];
     struct store *s = t->broker->store;
     int64_t next = t->next;
-    bool cold = false;
+    enum take_result result = TAKE_DONE;
     if (seeks_copies(t)) {
         if (timed_enqueue_is_behind(t) && !seek_copies(t)) wait_for_disk(t);
         return;
     }
-    for (int looks = 0; looks < TIMED_LOOKS && timed_enqueue_is_behind(t) && !timed_slice_is_used_up(t) && !cold;) {
-        size_t n = store_entries(s, SLICE(TIMER_TOPIC), 0, next, ENTRIES_AT_ONCE, entries);
-        cold = !n && store_is_cold(s);
-        t->withheld = !n && !cold;   /* until the next start: a sync failed, and the disk has lost entries */
+    for (int looks = 0; looks < TIMED_LOOKS && timed_enqueue_is_behind(t) && !timed_slice_is_used_up(t) && result == TAKE_DONE;) {
+        size_t n = 0;
+        if (!store_try_entries(s, SLICE(TIMER_TOPIC), 0, next, ENTRIES_AT_ONCE, entries, &n)) result = TAKE_COLD;
+        t->withheld = !n && result != TAKE_COLD;   /* until the next start: a sync failed, and the disk has lost entries */
         if (!n) break;
-        for (size_t i = 0; i < n && !timed_slice_is_used_up(t) && !cold; i++, looks++) {
-            cold = !look_at(t, &entries[i]);
-            if (!cold) next = entries[i].queue_offset + 1;
+        for (size_t i = 0; i < n && !timed_slice_is_used_up(t) && result == TAKE_DONE; i++, looks++) {
+            result = look_at(t, &entries[i]);
+            if (result == TAKE_DONE) next = entries[i].queue_offset + 1;
         }
         next = skip_finished(t, next);
         passed(t, next);
     }
-    if (cold && !seeks_copies(t)) wait_for_disk(t);
+    if (result == TAKE_COLD) wait_for_disk(t);
 }

@@ -6,6 +6,7 @@
 #include "codec/stored/copy_place.h"
 #include "codec/stored/record.h"
 #include "store/replica.h"
+#include "store/try_read.h"
 
 int64_t timed_read_moved(const struct broker *b)
 {
@@ -40,8 +41,8 @@ void timed_forget_move(struct broker *b)
 {
     struct timed *t = feature_timed(b);
     if (!timed_offered(b)) return;
-    bool has_expired = store_min_offset(b->store, SLICE(TIMER_TOPIC), 0) > t->offered;
-    if (has_expired && !store_is_cold(b->store)) {
+    int64_t first;
+    if (store_try_min_offset(b->store, SLICE(TIMER_TOPIC), 0, &first) && first > t->offered) {
         offsets_remove(b->offsets, SLICE(TIMER_TOPIC), MOVE_GROUP);
         t->moved = t->offered = 0;
     }

@@ -23,6 +23,7 @@
 #include "codec/stored/timer_order.h"
 #include "meta/delay_offsets.h"
 #include "rpc/reply.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -96,28 +97,32 @@ static void enter_next_level(struct listing *l)
     l->source_rows = 0;
 }
 
-/* Adds the level's next entries, or moves on to the next level, unless the store is cold. */
-static void search_level(struct listing *l)
+/* Adds the level's next entries, or moves on to the next level. Returns false after a cold read. */
+static MUST_CHECK bool search_level(struct listing *l)
 {
     struct broker *b = l->broker;
     struct store_entry entries[ENTRIES_AT_ONCE];
     int64_t at = delay_offsets_get(feature_delay_offsets(b), l->level);
-    int64_t min = store_min_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), l->level - 1);
+    int64_t min;
+    size_t n;
+    if (!store_try_min_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), l->level - 1, &min))
+        return false;
     if (at < min) at = min;
     if (at < l->level_offset) at = l->level_offset;
-    size_t n = store_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), l->level - 1, at, ENTRIES_AT_ONCE,
-                             entries);
-    if (store_is_cold(b->store)) return;
+    if (!store_try_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), l->level - 1, at, ENTRIES_AT_ONCE,
+                           entries, &n))
+        return false;
     if (!n || l->source_rows > l->header->max_num || (l->level_offset && is_late(l))) {
         l->list.has_more |= n > 0;
         enter_next_level(l);
-        return;
+        return true;
     }
     for (size_t i = 0; i < n; i++) {
         struct candidate c = {CANDIDATE_LEVEL, entries[i].tag_hash, entries[i].log_offset};
         buf_put(&l->candidates, &c, sizeof c);
     }
     l->level_offset = entries[n - 1].queue_offset + 1;
+    return true;
 }
 
 /* Starts to read the wheel's next units and returns true, or moves on to the levels. */
@@ -224,21 +229,21 @@ static void take_message(struct listing *l, const struct candidate *c, const str
     }
 }
 
-/* Returns the size of the record, which is 0 if it is gone or not in memory. */
-static size_t read_candidate(struct listing *l, const struct candidate *c)
+/* Reads the next candidate, and adds its size to *bytes. Returns false after a cold read. */
+static MUST_CHECK bool read_candidate(struct listing *l, size_t *bytes)
 {
+    const struct candidate *candidates = (const void *)l->candidates.p;
+    const struct candidate *c = &candidates[l->next];
     struct pinned record;
     struct message m;
-    err_t e = store_record_at(l->broker->store, c->log_offset, &record);
-    if (e) {
-        err_drop(e, "a record that is gone is not delivered either");
-        return 0;
-    }
-    size_t bytes = record.bytes.n;
-    if (record_read(record.bytes, &m) == RECORD_WHOLE && !timed_has_moved(l->broker, record.bytes))
-        take_message(l, c, &m);
+    if (!store_try_record_at(l->broker->store, c->log_offset, &record)) return false;
+    /* A record that is gone is not delivered either. */
+    bool is_read = record.bytes.n && record_read(record.bytes, &m) == RECORD_WHOLE;
+    if (is_read && !timed_has_moved(l->broker, record.bytes)) take_message(l, c, &m);
+    *bytes += record.bytes.n;
     pin_release(&record);
-    return bytes;
+    l->next++;
+    return true;
 }
 
 static void reply_list(struct listing *l)
@@ -252,6 +257,17 @@ static void reply_list(struct listing *l)
     free_listing(l);
 }
 
+static void wait_for_disk(struct listing *l)
+{
+    if (tier_read_gives_up(l->broker)) {
+        call_fail(l->call, tier_read_error(l->broker));
+        free_listing(l);
+        return;
+    }
+    l->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
+    disk_wait(l->broker, &l->disk);
+}
+
 /* Replaces the candidates, which have all been read. Returns false if the listing waits or has
  * ended. */
 static bool find_candidates(struct listing *l)
@@ -263,8 +279,9 @@ static bool find_candidates(struct listing *l)
         reply_list(l);
         return false;
     }
-    search_level(l);
-    return true;
+    if (search_level(l)) return true;
+    wait_for_disk(l);
+    return false;
 }
 
 static void read_records(struct listing *l, bool is_stopping)
@@ -274,26 +291,15 @@ static void read_records(struct listing *l, bool is_stopping)
         free_listing(l);
         return;
     }
-    /* After an earlier reader's miss, a candidate would be listed twice. */
+    /* An earlier reader's miss says nothing about these reads. */
     store_forget_cold(l->broker->store);
     for (size_t steps = 0, bytes = 0; steps < TURN_RECORDS && bytes < TURN_BYTES; steps++) {
-        const struct candidate *candidates = (const void *)l->candidates.p;
-        bool has_candidate = l->next < count_candidates(l);
-        if (has_candidate)
-            bytes += read_candidate(l, &candidates[l->next]);
-        else if (!find_candidates(l))
-            return;
-        if (tier_read_gives_up(l->broker)) {
-            call_fail(l->call, tier_read_error(l->broker));
-            free_listing(l);
+        if (l->next == count_candidates(l)) {
+            if (!find_candidates(l)) return;
+        } else if (!read_candidate(l, &bytes)) {
+            wait_for_disk(l);
             return;
         }
-        if (store_is_cold(l->broker->store)) {
-            l->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
-            disk_wait(l->broker, &l->disk);
-            return;
-        }
-        if (has_candidate) l->next++;
     }
     tasks_post(l->broker->tasks, &l->next_turn);
 }

@@ -110,19 +110,24 @@ static void on_saved(struct saver_waiter *w, err_t e)
     again_free(a);
 }
 
-bool disk_again(struct broker *b, struct call *call)
+void disk_fetch_and_repeat(struct broker *b, struct call *call)
 {
-    if (!store_is_cold(b->store)) return false;
     if (tier_read_gives_up(b)) {
         call_fail(call, tier_read_error(b));
-        return true;
+        return;
     }
     struct again *a = keep_call(b, call);
-    if (!a) return true;
+    if (!a) return;
     if (call->code != REQUEST_PULL_MESSAGE && call->code != REQUEST_LITE_PULL_MESSAGE)
         a->fetched.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
     a->fetched.go_on = on_in_memory;
     disk_wait(b, &a->fetched);
+}
+
+bool disk_again(struct broker *b, struct call *call)
+{
+    if (!store_is_cold(b->store)) return false;
+    disk_fetch_and_repeat(b, call);
     return true;
 }
 

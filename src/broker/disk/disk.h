@@ -40,6 +40,9 @@ void disk_wait(struct broker *b, struct disk_wait *w);
  * when the bytes are there. What the handler did so far it will do again. If the tier fails, so does the call. */
 bool disk_again(struct broker *b, struct call *call);
 
+/* As disk_again(), after a checked read (store/try_read.h) has missed. Takes the call. */
+void disk_fetch_and_repeat(struct broker *b, struct call *call);
+
 /* For a handler that is about to store a message in a topic. True: the topic was made just now and would not survive a crash, so the call
  * begins anew when it would; it is no longer the handler's. */
 bool disk_unsaved(struct broker *b, struct call *call, const struct topic *topic);

@@ -10,6 +10,7 @@
 #include "meta/names.h"
 #include "store/tier.h"
 #include "store/topic_retention.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -52,30 +53,37 @@ static bool is_removed(const struct topic_change *c, const struct queue_cut *q)
     return q->queue_id >= c->removed_from && q->queue_id < c->removed_end;
 }
 
-static int64_t find_first_young(struct forecast *f, const struct topic_change *c,
-                                const struct queue_cut *q)
+/* Sets `kept_from` to the first message that is young enough. Returns false after a cold read. */
+static MUST_CHECK bool cut_queue(struct forecast *f, const struct topic_change *c,
+                                 struct queue_cut *q)
 {
     struct broker *b = f->walk.broker;
-    int64_t limit_ms = tasks_wall_ms(b->tasks) - c->rule.reserved_ms;
-    if (!c->checks_time || limit_ms < 0 || q->min_offset >= q->max_offset) return q->min_offset;
+    int64_t limit_ms = tasks_wall_ms(b->tasks) - c->rule.reserved_ms, found_ms;
+    q->kept_from = c->deletes || c->compacts ? q->max_offset : q->min_offset;
+    if (!c->checks_time || limit_ms < 0 || q->kept_from >= q->max_offset) return true;
     f->walk.budget -= COST_OF_SEARCH;
-    if (!c->rule.reserved_ms) return q->max_offset;
-    int64_t offset =
-        store_offset_by_time(b->store, c->topic, q->queue_id, limit_ms, BOUNDARY_LOWER);
-    if (store_is_cold(b->store) || offset >= q->max_offset) return offset;
+    q->kept_from = q->max_offset;
+    if (!c->rule.reserved_ms) return true;
+    if (!store_try_offset_by_time(b->store, c->topic, q->queue_id, limit_ms, BOUNDARY_LOWER,
+                                  &q->kept_from))
+        return false;
+    if (q->kept_from >= q->max_offset) return true;
     /* The search of a queue of batches never passes the last one. */
-    int64_t found_ms = store_time_of(b->store, c->topic, q->queue_id, offset);
-    return found_ms >= 0 && found_ms < limit_ms ? q->max_offset : offset;
+    if (!store_try_time_of(b->store, c->topic, q->queue_id, q->kept_from, &found_ms)) return false;
+    if (found_ms >= 0 && found_ms < limit_ms) q->kept_from = q->max_offset;
+    return true;
 }
 
-static void count_expired(struct forecast *f, const struct topic_change *c,
-                          const struct queue_cut *q)
+/* Returns false after a cold read. */
+static MUST_CHECK bool count_expired(struct forecast *f, const struct topic_change *c,
+                                     const struct queue_cut *q)
 {
-    int64_t first = store_hidden_from(f->walk.broker->store, c->topic, q->queue_id);
-    if (store_is_cold(f->walk.broker->store)) return;
+    int64_t first;
+    if (!store_try_hidden_from(f->walk.broker->store, c->topic, q->queue_id, &first)) return false;
     if (first > q->min_offset) first = q->min_offset;
     f->hidden += q->min_offset - first;
     f->gone += first;
+    return true;
 }
 
 static enum walk_result cut_by_time(struct forecast *f, const struct topic_change *c)
@@ -89,13 +97,11 @@ static enum walk_result cut_by_time(struct forecast *f, const struct topic_chang
         if (f->walk.budget <= 0) return WALK_MORE;
         struct queue_cut q = {(int32_t)f->at, .held_from = INT64_MAX};
         q.fits_from = q.max_offset = store_max_offset(b->store, c->topic, q.queue_id);
-        if (!q.max_offset && !store_is_cold(b->store)) continue;
+        if (!q.max_offset) continue;
         f->walk.budget -= COST_OF_READ;
-        q.min_offset = store_min_offset(b->store, c->topic, q.queue_id);
-        if (!store_is_cold(b->store))
-            q.kept_from = c->deletes || c->compacts ? q.max_offset : find_first_young(f, c, &q);
-        if (c->shows_more && !store_is_cold(b->store)) count_expired(f, c, &q);
-        if (store_is_cold(b->store)) return WALK_COLD;
+        if (!store_try_min_offset(b->store, c->topic, q.queue_id, &q.min_offset)) return WALK_COLD;
+        if (!cut_queue(f, c, &q)) return WALK_COLD;
+        if (c->shows_more && !count_expired(f, c, &q)) return WALK_COLD;
         if (q.min_offset < q.max_offset) buf_put(&f->queues, &q, sizeof q);
     }
     f->size = (struct size_cut){c->topic, first_queue(f), queue_count(f), c->rule.max_bytes};
@@ -121,7 +127,9 @@ static enum walk_result list_readers(struct forecast *f, const struct topic_chan
     return WALK_DONE;
 }
 
-typedef void reader_visit(struct forecast *f, const struct topic_change *c, struct slice reader);
+/* A visit is repeated until it returns WALK_DONE. */
+typedef enum walk_result reader_visit(struct forecast *f, const struct topic_change *c,
+                                      struct slice reader);
 
 static enum walk_result each_reader(struct forecast *f, const struct topic_change *c,
                                     reader_visit *visit)
@@ -131,9 +139,8 @@ static enum walk_result each_reader(struct forecast *f, const struct topic_chang
         struct cursor rest = {slice_skip(buf_slice(&f->readers), f->at)};
         struct slice reader = cursor_counted(&rest);
         f->walk.budget -= COST_OF_ROW * (int64_t)queue_count(f);
-        visit(f, c, reader);
-        if (store_is_cold(f->walk.broker->store)) return WALK_COLD;
-        if (f->repeats_reader) return WALK_MORE;
+        enum walk_result result = visit(f, c, reader);
+        if (result != WALK_DONE) return result;
         f->at = (size_t)(reader.p + reader.n - f->readers.p);
     }
     return WALK_DONE;
@@ -147,18 +154,20 @@ static int64_t first_unfinished(struct forecast *f, const struct topic_change *c
     return offset > q->min_offset ? offset : q->min_offset;
 }
 
-static void hold_for(struct forecast *f, const struct topic_change *c, struct slice reader)
+static enum walk_result hold_for(struct forecast *f, const struct topic_change *c,
+                                 struct slice reader)
 {
     struct broker *b = f->walk.broker;
     const struct group_offsets *offsets = offsets_find(b->offsets, c->topic, reader);
-    if (!offsets || !progress_is_reader(b, offsets, READERS_COMMITTING)) return;
-    if (slice_eq(classes_group_name(b, reader), c->deleted_group)) return;
+    if (!offsets || !progress_is_reader(b, offsets, READERS_COMMITTING)) return WALK_DONE;
+    if (slice_eq(classes_group_name(b, reader), c->deleted_group)) return WALK_DONE;
     f->is_unknown |= progress_is_starting(b);
     for (size_t i = 0; i < queue_count(f); i++) {
         struct queue_cut *q = first_queue(f) + i;
         int64_t offset = first_unfinished(f, c, reader, q);
         if (offset < q->held_from) q->held_from = offset;
     }
+    return WALK_DONE;
 }
 
 static enum walk_result find_holds(struct forecast *f, const struct topic_change *c)
@@ -205,7 +214,8 @@ static enum walk_result report_stored(struct forecast *f, const struct topic_cha
 }
 
 /* The classes of a group follow one another, and the slowest one counts. */
-static void report_reader(struct forecast *f, const struct topic_change *c, struct slice reader)
+static enum walk_result report_reader(struct forecast *f, const struct topic_change *c,
+                                      struct slice reader)
 {
     struct loss_row row = {c->topic, classes_group_name(f->walk.broker, reader)};
     for (size_t i = 0; i < queue_count(f); i++) {
@@ -216,7 +226,7 @@ static void report_reader(struct forecast *f, const struct topic_change *c, stru
             (loses_all ? q->max_offset : q->kept_from) - first_unfinished(f, c, reader, q);
         if (left > 0) row.messages += left;
     }
-    if (!row.messages) return;
+    if (!row.messages) return WALK_DONE;
     if (f->is_unknown || progress_is_starting(f->walk.broker)) row.messages = -1;
     size_t count = f->report.rows.count;
     struct loss_row *last = count ? &f->report.rows.items[count - 1] : NULL;
@@ -224,6 +234,7 @@ static void report_reader(struct forecast *f, const struct topic_change *c, stru
         forecast_add_row(f, row);
     else if (last->messages >= 0 && row.messages > last->messages)
         last->messages = row.messages;
+    return WALK_DONE;
 }
 
 static enum walk_result report_readers(struct forecast *f, const struct topic_change *c)
@@ -231,14 +242,16 @@ static enum walk_result report_readers(struct forecast *f, const struct topic_ch
     return each_reader(f, c, report_reader);
 }
 
-static void report_skip(struct forecast *f, const struct topic_change *c, struct slice reader)
+static enum walk_result report_skip(struct forecast *f, const struct topic_change *c,
+                                    struct slice reader)
 {
     struct broker *b = f->walk.broker;
     const struct topic *topic = topics_find(b->topics, c->topic);
     struct slice group = classes_group_name(b, reader);
     struct buf commands = BUF_EMPTY, text = BUF_EMPTY;
-    int64_t messages = topic ? retention_count_skipped(b, reader, topic, &commands) : 0;
-    if (messages && !store_is_cold(b->store)) {
+    int64_t messages = 0;
+    bool is_cold = topic && !retention_count_skipped(b, reader, topic, &messages, &commands);
+    if (messages) {
         buf_printf(&text,
                    "group %.*s has passed %lld expired messages of topic %.*s that can come back; "
                    "it gets them, and later ones again, only after: %.*s",
@@ -248,6 +261,7 @@ static void report_skip(struct forecast *f, const struct topic_change *c, struct
     }
     buf_done(&commands);
     buf_done(&text);
+    return is_cold ? WALK_COLD : WALK_DONE;
 }
 
 static enum walk_result report_skips(struct forecast *f, const struct topic_change *c)
@@ -269,23 +283,25 @@ static enum walk_result report_waiting(struct forecast *f, const struct topic_ch
     return WALK_DONE;
 }
 
-static void report_retries_of(struct forecast *f, const struct topic_change *c, struct slice reader)
+static enum walk_result report_retries_of(struct forecast *f, const struct topic_change *c,
+                                          struct slice reader)
 {
     struct broker *b = f->walk.broker;
     struct buf name = BUF_EMPTY, text = BUF_EMPTY;
     struct slice retries = progress_retry_topic(b, reader, c->topic, RETRIES_SENT_BACK, &name);
-    f->repeats_reader =
-        waiting_count_retries(&f->waiting, &f->walk, c->topic, reader, retries) != WALK_DONE;
-    if (!f->repeats_reader && f->waiting.messages) {
+    enum walk_result result =
+        waiting_count_retries(&f->waiting, &f->walk, c->topic, reader, retries);
+    if (result == WALK_DONE && f->waiting.messages) {
         buf_printf(&text, "these are retries of topic %.*s, and are dropped if it is created again",
                    SLICE_ARG(c->topic));
         forecast_add_row(f, (struct loss_row){retries, classes_group_name(b, reader),
                                               arena_copy(&f->arena, buf_slice(&text)),
                                               f->waiting.messages});
     }
-    if (!f->repeats_reader) f->waiting = (struct waiting_count){0};
+    if (result == WALK_DONE) f->waiting = (struct waiting_count){0};
     buf_done(&name);
     buf_done(&text);
+    return result;
 }
 
 static enum walk_result report_retries(struct forecast *f, const struct topic_change *c)
@@ -314,10 +330,11 @@ static enum walk_result report_popped(struct forecast *f, const struct topic_cha
     struct slice reader;
     if (f->walk.budget <= 0) return WALK_MORE;
     for (size_t at = 0; classes_next_name(b, row.group, row.topic, &at, &reader);) {
-        row.messages += progress_count_popped(b, reader, row.topic);
+        int64_t popped;
+        if (!progress_count_popped(b, reader, row.topic, &popped)) return WALK_COLD;
+        row.messages += popped;
         f->walk.budget -= COST_OF_SEARCH;
     }
-    if (store_is_cold(b->store)) return WALK_COLD;
     if (progress_is_starting(b)) row.messages = -1;
     if (row.messages) forecast_add_row(f, row);
     return WALK_DONE;

@@ -51,7 +51,6 @@ struct forecast {
     struct waiting_count waiting;
     struct lite_expiry lite;
     bool is_unknown;
-    bool repeats_reader;  /* The visit of a reader continues in the next turn. */
     int64_t hidden, gone; /* The expired messages of all topics that keep more. */
 };
 

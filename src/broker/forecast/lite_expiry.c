@@ -2,6 +2,7 @@
 
 #include "base/cursor.h"
 #include "codec/lite_topic.h"
+#include "store/try_read.h"
 
 enum { MINUTE_MS = 60000 };
 
@@ -13,11 +14,16 @@ static void list_queue(void *ctx, struct slice queue)
         buf_put_counted(&count->queues, queue);
 }
 
-static int64_t count_if_idle(struct store *store, struct slice queue, int64_t since_ms)
+/* Returns false after a cold read. */
+static MUST_CHECK bool count_if_idle(struct lite_expiry *count, struct store *store,
+                                     struct slice queue, int64_t since_ms)
 {
-    int64_t max = store_max_offset(store, queue, 0), min = store_min_offset(store, queue, 0);
-    if (store_is_cold(store) || min >= max) return 0;
-    return store_time_near(store, queue, 0, max - 1) < since_ms ? max - min : 0;
+    int64_t max = store_max_offset(store, queue, 0), min, newest_ms;
+    if (!store_try_min_offset(store, queue, 0, &min)) return false;
+    if (min >= max) return true;
+    if (!store_try_time_near(store, queue, 0, max - 1, &newest_ms)) return false;
+    if (newest_ms < since_ms) count->messages += max - min;
+    return true;
 }
 
 enum walk_result lite_expiry_count(struct lite_expiry *count, struct walk *walk,
@@ -33,9 +39,7 @@ enum walk_result lite_expiry_count(struct lite_expiry *count, struct walk *walk,
         if (walk->budget <= 0) return WALK_MORE;
         struct cursor rest = {slice_skip(buf_slice(&count->queues), count->at)};
         struct slice queue = cursor_counted(&rest);
-        int64_t messages = count_if_idle(b->store, queue, since_ms);
-        if (store_is_cold(b->store)) return WALK_COLD;
-        count->messages += messages;
+        if (!count_if_idle(count, b->store, queue, since_ms)) return WALK_COLD;
         count->at = (size_t)(queue.p + queue.n - count->queues.p);
     }
     return WALK_DONE;

@@ -8,6 +8,7 @@
 #include "broker/progress/progress.h"
 #include "meta/retention.h"
 #include "store/topic_retention.h"
+#include "store/try_read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -140,10 +141,13 @@ static void log_deletion(struct broker *b, const struct topic_config *topic)
     char count[COUNT_TEXT_BYTES];
     int64_t messages = 0;
     for (int32_t i = 0; i < topic->read_queues || i < topic->write_queues; i++) {
-        messages += store_max_offset(b->store, topic->name, i);
-        messages -= store_min_offset(b->store, topic->name, i);
+        int64_t first;
+        if (!store_try_min_offset(b->store, topic->name, i, &first)) {
+            messages = -1;
+            break;
+        }
+        messages += store_max_offset(b->store, topic->name, i) - first;
     }
-    if (store_is_cold(b->store)) messages = -1;
     store_forget_cold(b->store);
     if (!messages) return;
     log_write(NULL, LOG_INFO,

@@ -1,8 +1,11 @@
 #include "broker/forecast/size_cut.h"
 
 #include "store/topic_retention.h"
+#include "store/try_read.h"
 
 enum { QUEUES_PER_UNIT = 32 };
+
+enum entries_result { ENTRIES_READ, ENTRIES_COLD, ENTRIES_UNREADABLE };
 
 /* Returns -1 while the queues are being measured. */
 static int64_t total_bytes(const struct size_cut *cut, struct store *store)
@@ -29,21 +32,24 @@ static enum walk_result estimate(struct size_cut *cut, int64_t bytes)
 }
 
 /* A read stops at the end of a file, so it may take several to reach `fits_from`. */
-static bool read_entries(const struct size_cut *cut, struct store *store, struct queue_cut *q)
+static MUST_CHECK enum entries_result read_entries(const struct size_cut *cut, struct store *store,
+                                                   struct queue_cut *q)
 {
     int64_t from = q->fits_from - SIZE_CUT_ENTRIES;
     size_t count = 0;
     if (from < q->min_offset) from = q->min_offset;
     while (from < q->fits_from) {
-        size_t got = store_entries(store, cut->topic, q->queue_id, from,
-                                   (size_t)(q->fits_from - from), q->entries + count);
-        if (!got || store_is_cold(store)) return false;
+        size_t got;
+        if (!store_try_entries(store, cut->topic, q->queue_id, from, (size_t)(q->fits_from - from),
+                               q->entries + count, &got))
+            return ENTRIES_COLD;
+        if (!got) return ENTRIES_UNREADABLE;
         count += got;
         from = q->entries[count - 1].queue_offset + 1;
     }
-    if (from > q->fits_from) return false;
+    if (from > q->fits_from) return ENTRIES_UNREADABLE;
     q->entry_count = count;
-    return true;
+    return ENTRIES_READ;
 }
 
 static const struct store_entry *last_entry(const struct queue_cut *q)
@@ -51,17 +57,19 @@ static const struct store_entry *last_entry(const struct queue_cut *q)
     return &q->entries[q->entry_count - 1];
 }
 
-/* Returns false if entries cannot be read. The result is NULL if no message is left. */
-static bool find_newest(const struct size_cut *cut, struct store *store, struct queue_cut **out)
+/* Sets *out to NULL if no message is left. */
+static MUST_CHECK enum entries_result find_newest(const struct size_cut *cut, struct store *store,
+                                                  struct queue_cut **out)
 {
     struct queue_cut *newest = NULL;
     for (struct queue_cut *q = cut->queues; q < cut->queues + cut->count; q++) {
         if (q->fits_from == q->min_offset) continue;
-        if (!q->entry_count && !read_entries(cut, store, q)) return false;
+        enum entries_result result = q->entry_count ? ENTRIES_READ : read_entries(cut, store, q);
+        if (result != ENTRIES_READ) return result;
         if (!newest || last_entry(q)->log_offset > last_entry(newest)->log_offset) newest = q;
     }
     *out = newest;
-    return true;
+    return ENTRIES_READ;
 }
 
 enum walk_result size_cut_find(struct size_cut *cut, struct walk *walk)
@@ -72,10 +80,11 @@ enum walk_result size_cut_find(struct size_cut *cut, struct walk *walk)
     if (tasks_mono_ms(walk->broker->tasks) - walk->started_ms > walk->reads_for_ms / 2)
         return estimate(cut, bytes);
     while (cut->seen_bytes < cut->max_bytes) {
-        struct queue_cut *q;
+        struct queue_cut *q = NULL;
         if (walk->budget <= 0) return WALK_MORE;
-        if (!find_newest(cut, store, &q))
-            return store_is_cold(store) ? WALK_COLD : estimate(cut, bytes);
+        enum entries_result result = find_newest(cut, store, &q);
+        if (result == ENTRIES_COLD) return WALK_COLD;
+        if (result == ENTRIES_UNREADABLE) return estimate(cut, bytes);
         if (!q) break;
         cut->seen_bytes += last_entry(q)->size;
         q->fits_from = last_entry(q)->queue_offset;

@@ -14,6 +14,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 enum { BYTES_PER_UNIT = 1024 };
 
@@ -58,29 +59,26 @@ static bool may_have_other_retries(struct broker *b, struct slice topic)
     return is_found;
 }
 
-/* Counts one message, or goes to the next queue. It does neither if it leaves the store cold. */
-static void read_next(struct waiting_count *count, struct walk *walk, struct slice topic,
-                      const struct group_queue *queue, int64_t first)
+/* Counts one message, or goes to the next queue. Returns false after a cold read. */
+static MUST_CHECK bool read_next(struct waiting_count *count, struct walk *walk, struct slice topic,
+                                 const struct group_queue *queue, int64_t first)
 {
     struct store *store = walk->broker->store;
     struct read_request request = {queue->topic, queue->queue_id, count->offset, 1, 1, 1};
     struct read_result result;
     if (first > request.offset) request.offset = first;
-    if (store_is_cold(store)) return;
     if (request.offset >= store_max_offset(store, request.topic, request.queue_id)) {
         count->queue_id++;
         count->offset = 0;
-        return;
+        return true;
     }
-    store_read(store, &request, &result);
+    if (!store_try_read(store, &request, &result)) return false;
     walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
-    if (!store_is_cold(store)) {
-        count->messages +=
-            result.slices && waits_for(walk->broker, result.slice[0].bytes, topic, queue->group);
-        count->offset =
-            result.next_offset > request.offset ? result.next_offset : request.offset + 1;
-    }
+    count->messages +=
+        result.slices && waits_for(walk->broker, result.slice[0].bytes, topic, queue->group);
+    count->offset = result.next_offset > request.offset ? result.next_offset : request.offset + 1;
     read_result_release(&result);
+    return true;
 }
 
 static bool is_pending_timer(const struct broker *b, const struct message *m, struct slice topic)
@@ -90,23 +88,25 @@ static bool is_pending_timer(const struct broker *b, const struct message *m, st
            copy_timer_due_ms(m, b->cfg->store.timer_tick_ms) >= timed_finished_ms(b);
 }
 
-/* Returns false at the first record that precedes the deletion, or if it leaves the store cold. */
-static bool read_previous_timer(struct waiting_count *count, struct walk *walk, struct slice topic)
+/* The first record that precedes the deletion ends the search. Returns false after a cold read. */
+static MUST_CHECK bool read_previous_timer(struct waiting_count *count, struct walk *walk,
+                                           struct slice topic)
 {
     struct broker *b = walk->broker;
     struct read_request request = {SLICE(TIMER_TOPIC), 0, count->timer_offset - 1, 1, 1, 1};
     struct read_result result;
     struct message m;
-    store_read(b->store, &request, &result);
+    if (!store_try_read(b->store, &request, &result)) return false;
     walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
     bool is_read = result.slices && record_read(result.slice[0].bytes, &m) == RECORD_WHOLE;
-    bool continues = !store_is_cold(b->store) && !(is_read && is_leftover(b, &m, topic));
-    if (continues) {
+    if (is_read && is_leftover(b, &m, topic)) {
+        count->timer_offset = 0;
+    } else {
         count->new_timers += !is_read || is_pending_timer(b, &m, topic);
         count->timer_offset--;
     }
     read_result_release(&result);
-    return continues;
+    return true;
 }
 
 /* The wheel's counter includes the timers of a deleted topic until they are due. The records since
@@ -123,10 +123,10 @@ static enum walk_result count_timers(struct waiting_count *count, struct walk *w
     count->seeks_timers = true;
     while (count->timer_offset > 0 && count->new_timers < *out) {
         if (walk->budget <= 0) return WALK_MORE;
-        if (!read_previous_timer(count, walk, topic)) break;
+        if (!read_previous_timer(count, walk, topic)) return WALK_COLD;
     }
     if (count->new_timers < *out) *out = count->new_timers;
-    return store_is_cold(b->store) ? WALK_COLD : WALK_DONE;
+    return WALK_DONE;
 }
 
 /* Returns -1 until the broker has read the records of both kinds. */
@@ -162,8 +162,7 @@ enum walk_result waiting_count_retries(struct waiting_count *count, struct walk 
             count->messages = -1;
             break;
         }
-        read_next(count, walk, topic, &queue, at.next);
-        if (store_is_cold(b->store)) return WALK_COLD;
+        if (!read_next(count, walk, topic, &queue, at.next)) return WALK_COLD;
     }
     return WALK_DONE;
 }
@@ -178,8 +177,8 @@ enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, s
     while (count->queue_id < levels_count(b)) {
         if (walk->budget <= 0) return WALK_MORE;
         struct group_queue level = {SLICE(""), SLICE(DELAY_LEVELS_TOPIC), count->queue_id};
-        read_next(count, walk, topic, &level, levels_first_waiting(b, count->queue_id + 1));
-        if (store_is_cold(b->store)) return WALK_COLD;
+        int64_t first = levels_first_waiting(b, count->queue_id + 1);
+        if (!read_next(count, walk, topic, &level, first)) return WALK_COLD;
     }
     int64_t timers;
     enum walk_result result = count_timers(count, walk, topic, &timers);

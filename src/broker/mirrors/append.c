@@ -15,6 +15,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -149,11 +150,12 @@ static bool add_copy(struct draft *draft, const struct message *record,
 static bool has_original(struct draft *draft, const struct mark *mark)
 {
     struct broker *b = draft->stream->topic->source->mirror->broker;
-    int64_t store_ms = store_time_of(b->store, draft->topic->config.name,
-                                     draft->stream->position->queue->id, mark->offset);
-    draft->cold_original =
-        store_is_cold(b->store) && !store_needs_tier(b->store) ? mark->offset : -1;
-    if (!store_is_cold(b->store)) return store_ms == mark->store_ms;
+    int64_t store_ms;
+    draft->cold_original = -1;
+    if (store_try_time_of(b->store, draft->topic->config.name, draft->stream->position->queue->id,
+                          mark->offset, &store_ms))
+        return store_ms == mark->store_ms;
+    if (!store_miss_is_in_tier(b->store)) draft->cold_original = mark->offset;
     store_forget_cold(b->store);
     return false;
 }
@@ -489,9 +491,10 @@ static bool fetch_original(const struct draft *draft, struct slice records)
     struct stream *stream = draft->stream;
     struct store *store = stream->topic->source->mirror->broker->store;
     if (draft->cold_original < 0 || stream->fetches++ >= FETCHES_MAX) return false;
-    store_time_of(store, draft->topic->config.name, stream->position->queue->id,
-                  draft->cold_original);
-    if (!store_is_cold(store)) return false;
+    int64_t store_ms;
+    if (store_try_time_of(store, draft->topic->config.name, stream->position->queue->id,
+                          draft->cold_original, &store_ms))
+        return false;
     buf_put_slice(&stream->pulled, records);
     stream->fetch = (struct store_fetch){.done = on_fetched};
     store_fetch(store, &stream->fetch);

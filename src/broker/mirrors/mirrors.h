@@ -358,10 +358,15 @@ void kept_offsets_judge_group(const struct source *source, struct source_group *
 
 /* --- translate.c --- */
 
-/* Moves the groups' offsets here, for a bounded part of the source's table from *at on. Returns
- * true when the table is done, and the groups' facts are those of this table. After false,
- * the store may be cold. `gives_up` then lets the next call pass over that queue. */
-bool translate_some(struct source *source, size_t *at, bool gives_up);
+enum translate_result {
+    TRANSLATE_DONE, /* The groups' facts are those of this table. */
+    TRANSLATE_MORE,
+    TRANSLATE_COLD,
+};
+
+/* Moves the groups' offsets here, for a bounded part of the source's table from *at on. After
+ * TRANSLATE_COLD, `gives_up` lets the next call pass over that queue. */
+enum translate_result translate_some(struct source *source, size_t *at, bool gives_up) MUST_CHECK;
 
 /* --- status.c --- */
 

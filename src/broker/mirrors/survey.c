@@ -317,13 +317,13 @@ static void translate(struct survey *survey, bool gives_up)
 {
     struct source *source = survey->source;
     struct store *store = source->mirror->broker->store;
-    if (translate_some(source, &survey->entries, gives_up)) {
-        end_round(survey);
-    } else if (store_is_cold(store)) {
+    switch (translate_some(source, &survey->entries, gives_up)) {
+    case TRANSLATE_DONE: end_round(survey); break;
+    case TRANSLATE_MORE: schedule(survey, 0); break;
+    case TRANSLATE_COLD:
         source->fetch = (struct store_fetch){.done = on_fetched};
         store_fetch(store, &source->fetch);
-    } else {
-        schedule(survey, 0);
+        break;
     }
 }
 

@@ -1,6 +1,7 @@
 /* Moves the offsets of the mirrored groups on this broker (invariant MR6). */
 #include "broker/mirrors/mirrors.h"
 #include "broker/progress/progress.h"
+#include "store/try_read.h"
 
 enum {
     QUEUES_PER_TURN = 1024,
@@ -95,7 +96,8 @@ static void translate_queue(struct translation *t, const struct stream *stream, 
 }
 
 /* Returns the number of queues that it looked at, or -1 if it needs the disk. */
-static int32_t translate_row(struct source *source, const struct consumed_topic *row, bool gives_up)
+static MUST_CHECK int32_t translate_row(struct source *source, const struct consumed_topic *row,
+                                        bool gives_up)
 {
     struct broker *b = source->mirror->broker;
     struct source_group *group = map_get(&source->groups, row->group);
@@ -108,8 +110,8 @@ static int32_t translate_row(struct source *source, const struct consumed_topic 
     struct translation t = {source, row, &group->gathered, local_group_is_online(b, row->group)};
     for (; source->translated_queues < topic->queues; source->translated_queues++) {
         const struct stream *stream = topic->streams[source->translated_queues];
-        int64_t min = store_min_offset(b->store, row->topic, stream->position->queue->id);
-        if (!store_is_cold(b->store)) {
+        int64_t min;
+        if (store_try_min_offset(b->store, row->topic, stream->position->queue->id, &min)) {
             translate_queue(&t, stream, min);
             continue;
         }
@@ -134,20 +136,20 @@ static void publish_facts(struct source *source)
     }
 }
 
-bool translate_some(struct source *source, size_t *at, bool gives_up)
+enum translate_result translate_some(struct source *source, size_t *at, bool gives_up)
 {
     const struct map_entry *entry;
     for (int32_t budget = QUEUES_PER_TURN; budget > 0;) {
         size_t next = *at;
         if (!(entry = map_next(&source->consumed.rows, &next))) {
             publish_facts(source);
-            return true;
+            return TRANSLATE_DONE;
         }
         int32_t queues = translate_row(source, entry->value, gives_up);
-        if (queues < 0) break;
+        if (queues < 0) return TRANSLATE_COLD;
         source->translated_queues = 0;
         *at = next;
         budget -= 1 + queues;
     }
-    return false;
+    return TRANSLATE_MORE;
 }

@@ -5,7 +5,8 @@
 #include "broker/state.h"
 
 /* Counts the unacknowledged pops that the reader's offsets have passed, and its pop retries of the
- * topic. The count is void if the store is cold afterwards. */
-int64_t progress_count_popped(struct broker *b, struct slice reader, struct slice topic);
+ * topic. Returns false after a cold read. */
+bool progress_count_popped(struct broker *b, struct slice reader, struct slice topic,
+                           int64_t *out_count) MUST_CHECK;
 
 #endif

@@ -11,6 +11,7 @@
 #include "broker/start_offsets/later_queues.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -51,19 +52,26 @@ static void check_reader(void *ctx, const struct group_offsets *offsets)
 
 /* For a reader without an offset. A resize removes a queue when all readers have finished it, so
  * this one broadcasts, or came later. But an operator or a Java broker can also hide a queue that
- * no group has read, and that one still counts. */
-static bool was_retired(struct broker *b, const struct group_queue *queue, int64_t end)
+ * no group has read, and that one still counts. Returns false after a cold read. */
+static MUST_CHECK bool check_retired(struct broker *b, const struct group_queue *queue, int64_t end,
+                                     bool *out_is_retired)
 {
     const struct topic *topic = topics_find(b->topics, queue->topic);
-    if (!topic || queue->queue_id < topic->config.read_queues ||
-        queue->queue_id < topic->config.write_queues)
-        return false;
-    if (progress_broadcasters(b, queue->group)) return true;
+    bool is_hidden = topic && queue->queue_id >= topic->config.read_queues &&
+                     queue->queue_id >= topic->config.write_queues;
+    if (!is_hidden || progress_broadcasters(b, queue->group)) {
+        *out_is_retired = is_hidden;
+        return true;
+    }
     struct retirement retirement = {b, queue->queue_id, end};
     offsets_each_of_topic(b->offsets, queue->topic, check_reader, &retirement);
-    return retirement.was_read &&
-           store_time_near(b->store, queue->topic, queue->queue_id, end - 1) <
-               offsets_since(b->offsets, queue->topic, queue->group);
+    int64_t newest_ms = 0;
+    if (retirement.was_read &&
+        !store_try_time_near(b->store, queue->topic, queue->queue_id, end - 1, &newest_ms))
+        return false;
+    *out_is_retired =
+        retirement.was_read && newest_ms < offsets_since(b->offsets, queue->topic, queue->group);
+    return true;
 }
 
 /* --- one queue --- */
@@ -104,14 +112,17 @@ static struct queue_progress read_offsets(struct broker *b, const struct group_q
 static void skip_gone(struct broker *b, const struct group_queue *queue, unsigned options,
                       struct queue_progress *progress)
 {
-    bool was_cold = store_is_cold(b->store);
-    int64_t min_offset = store_min_offset(b->store, queue->topic, queue->queue_id);
-    bool is_retired = (progress->committed < 0 || progress_broadcasters(b, queue->group)) &&
-                      min_offset < progress->max_offset &&
-                      was_retired(b, queue, progress->max_offset);
-    if (store_is_cold(b->store)) {
+    int64_t min_offset = 0, end = progress->max_offset;
+    enum store_miss miss =
+        store_try_own_min_offset(b->store, queue->topic, queue->queue_id, &min_offset);
+    bool is_retired = false;
+    if (miss == STORE_MISS_NONE && min_offset < end) {
+        bool lacks_offset = progress->committed < 0 || progress_broadcasters(b, queue->group);
+        if (lacks_offset && !check_retired(b, queue, end, &is_retired)) miss = STORE_MISS_OWN;
+    }
+    if (miss != STORE_MISS_NONE) {
         progress->status = PROGRESS_COLD;
-        if (options & PROGRESS_NO_WAIT && !was_cold) progress_fetch_if_cold(b);
+        if (options & PROGRESS_NO_WAIT && miss == STORE_MISS_OWN) progress_prefetch(b);
         return;
     }
     progress->min_offset = min_offset;
@@ -169,6 +180,7 @@ struct topic_progress progress_of_topic(struct broker *b, struct slice reader, s
     for (; topic && queue.queue_id < topic->config.read_queues; queue.queue_id++) {
         struct queue_progress progress = progress_of_queue(b, &queue, options);
         if (progress.status != PROGRESS_EXACT) sum.status = progress.status;
+        sum.has_cold_queue |= progress.status == PROGRESS_COLD;
         sum.unread = clamped_plus(sum.unread, progress.unread);
         sum.lag = clamped_plus(sum.lag, progress.lag);
     }
@@ -187,18 +199,23 @@ struct slice progress_retry_topic(const struct broker *b, struct slice reader, s
     return buf_slice(text);
 }
 
-int64_t progress_count_popped(struct broker *b, struct slice reader, struct slice topic)
+bool progress_count_popped(struct broker *b, struct slice reader, struct slice topic,
+                           int64_t *out_count)
 {
     struct buf name = BUF_EMPTY;
     int64_t messages = 0;
+    bool is_cold = false;
     for (int32_t id = progress_queue_count(b, reader, topic) - 1; id >= 0; id--)
         messages += pop_progress_of(b, &(struct group_queue){reader, topic, id}).concurrent;
     for (enum retry_place place = RETRIES_POP_V1; place <= RETRIES_POP_V2; place++) {
         struct slice retries = progress_retry_topic(b, reader, topic, place, &name);
-        messages += progress_of_topic(b, reader, retries, PROGRESS_DEFAULT).lag;
+        struct topic_progress progress = progress_of_topic(b, reader, retries, PROGRESS_DEFAULT);
+        messages += progress.lag;
+        is_cold |= progress.has_cold_queue;
     }
     buf_done(&name);
-    return messages;
+    if (!is_cold) *out_count = messages;
+    return !is_cold;
 }
 
 /* --- upper bounds --- */
@@ -213,7 +230,7 @@ void progress_prefetch(struct broker *b)
 {
     if (b->stopping) {
         store_forget_cold(b->store);
-    } else if (store_needs_tier(b->store)) {
+    } else if (store_miss_is_in_tier(b->store)) {
         tier_read_prefetch(b);
     } else {
         struct disk_wait *wait = must_zero(sizeof *wait);
@@ -222,18 +239,13 @@ void progress_prefetch(struct broker *b)
     }
 }
 
-bool progress_fetch_if_cold(struct broker *b)
-{
-    if (!store_is_cold(b->store)) return false;
-    progress_prefetch(b);
-    return true;
-}
-
 int64_t progress_stored_before(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
 {
-    if (end <= 0 || store_is_cold(b->store)) return end;
-    int64_t first = store_min_offset(b->store, topic, queue_id);
-    if (progress_fetch_if_cold(b)) return end;
+    if (end <= 0) return end;
+    int64_t first = 0;
+    enum store_miss miss = store_try_own_min_offset(b->store, topic, queue_id, &first);
+    if (miss == STORE_MISS_OWN) progress_prefetch(b);
+    if (miss != STORE_MISS_NONE) return end;
     return end > first ? end - first : 0;
 }
 

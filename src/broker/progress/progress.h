@@ -70,6 +70,7 @@ int64_t progress_oldest_owed(struct broker *b, const struct group_queue *queue,
 struct topic_progress {
     enum progress_status status; /* PROGRESS_EXACT only if that of every queue is */
     int64_t unread, lag;
+    bool has_cold_queue; /* `status` may be that of another queue. */
 };
 
 /* Adds up the readable queues of a topic. A topic that does not exist has none. */
@@ -94,9 +95,6 @@ struct slice progress_retry_topic(const struct broker *b, struct slice reader, s
 
 /* Fetches in the background what the last read needs. That read must have been cold. */
 void progress_prefetch(struct broker *b);
-
-/* If the store is cold, does progress_prefetch() and returns true. */
-bool progress_fetch_if_cold(struct broker *b);
 
 /* Returns at least the number of stored messages before the offset `end`. */
 int64_t progress_stored_before(struct broker *b, struct slice topic, int32_t queue_id, int64_t end);

@@ -200,8 +200,10 @@ static int64_t read_for(struct broker *b, const struct pull_header *h, struct sl
     }
     bool is_stuck = is_shared && share_end_read(&shared, &r, out);
     filter->enough |= is_shared; /* Such a read looks at each record. */
-    if (!store_is_cold(b->store)) retention_note_read(b, &queue, offset, out);
-    skips_note_read(b, quota->call->conn, &queue, offset, out);
+    if (!store_is_cold(b->store)) {
+        retention_note_read(b, &queue, offset, out);
+        skips_note_read(b, quota->call->conn, &queue, offset, out);
+    }
     if (is_stuck) return tasks_mono_ms(b->tasks) + (shared.is_blocked ? BLOCKED_WAIT_MS : COPY_WAIT_MS);
     return is_barred ? tasks_mono_ms(b->tasks) + BARRIER_PULL_WAIT_MS : INT64_MAX;
 }

@@ -21,10 +21,10 @@ void retention_note_deletion(struct broker *b, struct slice topic);
 /* Returns whether any reader may have passed expired messages that are still stored. */
 bool retention_has_skips(const struct broker *b);
 
-/* Counts those of one reader, and writes the commands that deliver them to the empty buffer. It may
- * leave the store cold, and then returns 0. */
-int64_t retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
-                                struct buf *out_commands);
+/* Counts those of one reader, and writes the commands that deliver them to the empty buffer.
+ * Returns false after a cold read. */
+bool retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
+                             int64_t *out_count, struct buf *out_commands) MUST_CHECK;
 
 /* Returns whether any of them can be read again. It may leave the store cold, and then returns
  * false. */

@@ -117,14 +117,14 @@ static void put_reset(struct broker *b, const struct group_queue *q, struct buf 
                SHELL_WORD(classes_group_name(b, q->group)), SHELL_WORD(q->topic), address);
 }
 
-int64_t retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
-                                struct buf *out_commands)
+bool retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
+                             int64_t *out_count, struct buf *out_commands)
 {
     struct group_queue q = {reader, topic->config.name};
     int64_t messages = 0, queues = 0;
     for (; retention_has_skips(b) && q.queue_id < topic->config.read_queues; q.queue_id++) {
         struct skip skip;
-        if (!find_skip(b, &q, &skip)) return 0;
+        if (!find_skip(b, &q, &skip)) return false;
         messages += skip.messages;
         if (!skip.messages || ++queues > COMMANDS_MAX) continue;
         put_reset(b, &q, out_commands);
@@ -137,5 +137,6 @@ int64_t retention_count_skipped(struct broker *b, struct slice reader, const str
         put_reset(b, &q, out_commands);
         buf_put_text(out_commands, " --to beginning");
     }
-    return messages;
+    *out_count = messages;
+    return true;
 }

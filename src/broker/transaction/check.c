@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -224,20 +225,14 @@ static void lost(struct transactions *t, struct half *half)
 }
 
 /* False: not in memory. */
-static bool act(struct transactions *t, struct half *half, enum deed deed)
+static MUST_CHECK bool act(struct transactions *t, struct half *half, enum deed deed)
 {
     struct broker *b = t->broker;
     struct pinned record;
     struct message m;
     struct half_facts facts;
-    err_t e = store_record_at(b->store, half->log_offset, &record);
-    if (e) {
-        bool cold = store_is_cold(b->store);
-        err_drop(e, "the half message is read from disk, or logged as lost");
-        if (!cold) lost(t, half);
-        return !cold;
-    }
-    if (record_read(record.bytes, &m) != RECORD_WHOLE || !half_facts_read(&m, &facts)) {
+    if (!store_try_record_at(b->store, half->log_offset, &record)) return false;
+    if (!record.bytes.n || record_read(record.bytes, &m) != RECORD_WHOLE || !half_facts_read(&m, &facts)) {
         lost(t, half);
     } else if (breaks_drop_leftover(b, &m, facts.topic, "transaction")) {
         transactions_ended(t, half, OUTCOME_ROLLED_BACK);

@@ -6,6 +6,7 @@
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "codec/transaction_owner.h"
+#include "store/try_read.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -98,11 +99,9 @@ static void read_tiered_halves(struct store_fetch *fetch)
         struct pinned bytes = {0};
         struct message record;
         if (suspect->log_offset >= store_log_min(store)) continue;
-        err_t e = store_record_at(store, suspect->log_offset, &bytes);
-        bool is_cold = err_code(e) == ERR_NOT_IN_MEMORY;
-        if (!e && record_read(bytes.bytes, &record) == RECORD_WHOLE)
+        bool is_cold = !store_try_record_at(store, suspect->log_offset, &bytes);
+        if (bytes.bytes.n && record_read(bytes.bytes, &record) == RECORD_WHOLE)
             take_record(&search->tail, &record);
-        err_drop(e, "the half message is fetched, or is gone and cannot be committed");
         pin_release(&bytes);
         if (is_cold) {
             store_fetch(store, fetch);

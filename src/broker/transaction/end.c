@@ -44,6 +44,7 @@ static err_t find_record(struct broker *b, int64_t log_offset, struct pinned *re
 {
     err_t e = replicated_client_record_at(b, log_offset, record);
     if (!e && record_read(record->bytes, m) == RECORD_WHOLE && half_facts_read(m, facts)) return NULL;
+    if (err_code(e) == ERR_NOT_IN_MEMORY) return e;
     if (e) err_drop(e, "the producer gets Apache RocketMQ's error text instead");
     else pin_release(record);
     return not_found();
@@ -167,7 +168,7 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
 
 static void refuse_end(struct transactions *t, struct call *call, err_t e)
 {
-    if (!store_is_cold(t->broker->store)) {
+    if (err_code(e) != ERR_NOT_IN_MEMORY) {
         call_fail(call, e);
         return;
     }

@@ -11,6 +11,7 @@
 #include "codec/body/body_transaction.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
+#include "store/try_read.h"
 
 #include <stdlib.h>
 
@@ -35,17 +36,14 @@ static void add_row(const struct half *half, const struct half_facts *facts, str
 }
 
 /* False: not in memory. */
-static bool show(struct broker *b, const struct half *half, const struct open_transactions_header *h, struct arena *arena,
-                 struct open_transactions *list)
+static MUST_CHECK bool show(struct broker *b, const struct half *half, const struct open_transactions_header *h, struct arena *arena,
+                            struct open_transactions *list)
 {
     struct pinned record;
     struct message m;
     struct half_facts facts;
-    err_t e = store_record_at(b->store, half->log_offset, &record);
-    if (e) {
-        err_free(e);   /* gone or damaged: the next round says so */
-        return !store_is_cold(b->store);
-    }
+    if (!store_try_record_at(b->store, half->log_offset, &record)) return false;
+    if (!record.bytes.n) return true;   /* gone or damaged: the next round says so */
     if (record_read(record.bytes, &m) == RECORD_WHOLE && half_facts_read(&m, &facts) && is_wanted(h, &facts)) add_row(half, &facts, arena, list);
     pin_release(&record);
     return true;
@@ -61,8 +59,9 @@ static struct principal viewer_of(const struct broker *b, const struct call *cal
     return viewer;
 }
 
-static void list_open(struct broker *b, const struct call *call, const struct open_transactions_header *h,
-                      struct arena *arena, struct open_transactions *list)
+/* Returns false after a cold read. */
+static MUST_CHECK bool list_open(struct broker *b, const struct call *call, const struct open_transactions_header *h,
+                                 struct arena *arena, struct open_transactions *list)
 {
     int32_t most = header_has(h, open_transactions, max_num) && h->max_num > 0 && h->max_num < LIST_MAX ? h->max_num : LIST_MAX;
     int32_t looked = 0;
@@ -77,13 +76,15 @@ static void list_open(struct broker *b, const struct call *call, const struct op
     list->next_offset = -1;
     for (; node != end; node = node->next) {
         const struct half *half = LIST_OWNER(node, struct half, node);
-        if (half->queue_offset > selection.last_queue_offset) return;
+        if (half->queue_offset > selection.last_queue_offset) break;
         if (half->queue_offset < h->from_offset || !half_selection_has(&selection, half)) continue;
         halves->next_listed = half->first_offset;
         list->next_offset = half->queue_offset;
-        if (looked++ == most || !show(b, half, h, arena, list)) return;
+        if (looked++ == most) break;
+        if (!show(b, half, h, arena, list)) return false;
         list->next_offset = -1;
     }
+    return true;
 }
 
 void handle_open_transactions(struct broker *b, struct call *call)
@@ -100,8 +101,8 @@ void handle_open_transactions(struct broker *b, struct call *call)
         transactions_later(feature_transactions(b), NULL, call);
         return;
     }
-    list_open(b, call, &h, &arena, &list);
-    if (!disk_again(b, call)) reply_bean(call, NULL, NULL, &open_transactions_bean, &list);
+    if (list_open(b, call, &h, &arena, &list)) reply_bean(call, NULL, NULL, &open_transactions_bean, &list);
+    else disk_fetch_and_repeat(b, call);
     arena_done(&arena);
 }
 
@@ -157,6 +158,16 @@ static void resume(struct broker *b, struct call *call, const struct message *m,
     buf_done(&text);
 }
 
+static void refuse_resume(struct broker *b, struct call *call, err_t e)
+{
+    if (err_code(e) != ERR_NOT_IN_MEMORY) {
+        call_fail(call, e);
+        return;
+    }
+    err_drop(e, "the request is repeated after the fetch");
+    disk_fetch_and_repeat(b, call);
+}
+
 void handle_resume_check_half(struct broker *b, struct call *call)
 {
     struct resume_check_half_header h;
@@ -172,8 +183,7 @@ void handle_resume_check_half(struct broker *b, struct call *call)
     }
     if (!e) e = replicated_client_record_at(b, log_offset, &record);
     if (e) {
-        if (store_is_cold(b->store)) disk_again(b, call), err_free(e);
-        else call_fail(call, e);
+        refuse_resume(b, call, e);
         return;
     }
     struct half_facts facts;
@@ -182,8 +192,7 @@ void handle_resume_check_half(struct broker *b, struct call *call)
         is_half ? halves_find(&feature_transactions(b)->halves, facts.first_offset) : NULL;
     e = access_check_record(b, call, &m, (struct slice){NULL, 0}, ACTION_UPDATE);
     if (!e) e = check_resumed(&m, half);
-    if (e && disk_again(b, call)) err_free(e);
-    else if (e) call_fail(call, e);
+    if (e) refuse_resume(b, call, e);
     else resume(b, call, &m, half);
     pin_release(&record);
 }

@@ -27,12 +27,12 @@ static const struct slice group = {(const uint8_t *)"CID_RMQ_SYS_TRANS", 17};
 
 /* --- reading the two queues --- */
 
-static void read_queue(struct transactions *t, struct slice topic, int64_t offset, struct read_result *out)
+static MUST_CHECK bool read_queue(struct transactions *t, struct slice topic, int64_t offset, struct read_result *out)
 {
     struct read_request r = {
         .topic = topic, .queue_id = 0, .offset = offset, .max_messages = READ_MESSAGES, .max_bytes = READ_BYTES, .max_scan = READ_MESSAGES,
     };
-    store_read(t->broker->store, &r, out);
+    return store_try_read(t->broker->store, &r, out);
 }
 
 static void each_record(struct read_result *r, void (*take)(struct transactions *t, const struct message *m), struct transactions *t)
@@ -80,32 +80,29 @@ static void take_half(struct transactions *t, const struct message *m)
     show_count(t);
 }
 
-/* Where to read on, or -1: that was all, or (the store is cold) it is not known yet. */
-static int64_t read_some(struct transactions *t, struct slice topic, int64_t offset, void (*take)(struct transactions *t, const struct message *m))
+/* Where to read on after this result, or -1: that was all. */
+static int64_t find_next(const struct read_result *r, int64_t offset)
 {
-    struct read_result r;
-    read_queue(t, topic, offset, &r);
-    if (store_is_cold(t->broker->store)) {
-        read_result_release(&r);
-        return -1;
-    }
-    each_record(&r, take, t);
-    bool more = r.status == READ_FOUND || r.status == READ_NO_MATCH || r.status == READ_MESSAGE_GONE || r.status == READ_OFFSET_TOO_SMALL;
-    return more && r.next_offset > offset ? r.next_offset : -1;
+    bool more = r->status == READ_FOUND || r->status == READ_NO_MATCH || r->status == READ_MESSAGE_GONE || r->status == READ_OFFSET_TOO_SMALL;
+    return more && r->next_offset > offset ? r->next_offset : -1;
 }
 
-/* Returns whether there may be more; store_is_cold() tells whether it has to be fetched. */
-static bool read_more(struct transactions *t)
+enum reading { READING_MORE, READING_COLD, READING_DONE };
+
+static MUST_CHECK enum reading read_more(struct transactions *t)
 {
+    struct read_result r;
     bool ops = !t->ops_read;
     int64_t *at = ops ? &t->op_end : &t->halves.next;
-    int64_t next = read_some(t, ops ? OP_TOPIC : HALF_TOPIC, *at, ops ? take_op : take_half);
+    if (!read_queue(t, ops ? OP_TOPIC : HALF_TOPIC, *at, &r)) return READING_COLD;
+    int64_t next = find_next(&r, *at);
+    each_record(&r, ops ? take_op : take_half, t);
     if (next > *at) *at = next;   /* also over what is damaged or gone */
-    if (next >= 0 || store_is_cold(t->broker->store)) return true;
-    if (!ops) return false;
+    if (next >= 0) return READING_MORE;
+    if (!ops) return READING_DONE;
     halves_sort_ended(&t->halves);
     t->ops_read = true;
-    return true;
+    return READING_MORE;
 }
 
 static void begin_again(struct transactions *t, struct list *late);
@@ -130,12 +127,13 @@ static void read_on(struct transactions *t)
     struct broker *b = t->broker;
     t->reading = true;
     for (int i = 0; i < READS_AT_ONCE; i++) {
-        if (!read_more(t)) {
+        enum reading result = read_more(t);
+        if (result == READING_DONE) {
             t->reading = false;
             is_read(t);
             return;
         }
-        if (!store_is_cold(b->store)) continue;
+        if (result == READING_MORE) continue;
         t->disk.go_on = on_fetched;
         disk_wait(b, &t->disk);
         return;
@@ -578,7 +576,10 @@ void transactions_note_resumed(struct transactions *t, int64_t queue_offset)
 {
     struct broker *b = t->broker;
     int64_t next = offsets_query(b->offsets, GIVEN_UP_TOPIC, group, 0);
-    int64_t oldest = store_min_offset(b->store, GIVEN_UP_TOPIC, 0);
+    int64_t oldest = 0;
+    store_forget_cold(b->store);   /* An earlier reader's miss says nothing about this read. */
+    /* Without the queue's start, the offset only moves on from its own place. */
+    if (!store_try_min_offset(b->store, GIVEN_UP_TOPIC, 0, &oldest)) store_forget_cold(b->store);
     if (queue_offset == (next > oldest ? next : oldest)) commit_one(b, GIVEN_UP_TOPIC, queue_offset + 1);
 }
 

@@ -320,8 +320,10 @@ bool allocation_awaits_move(const struct diagnosis *diagnosis)
 static void check_pops_left(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
     if (topic->popped || diagnosis->proxied || pulls_retries(diagnosis)) return;
-    int64_t left =
-        progress_count_popped(diagnosis->broker, diagnosis->scope.stored_as, diagnosis->topic);
+    int64_t left;
+    if (!progress_count_popped(diagnosis->broker, diagnosis->scope.stored_as, diagnosis->topic,
+                               &left))
+        return;
     if (!left || !findings_add(diagnosis, CAUSE_POPS_LEFT_BEHIND, left)) return;
     findings_describe(diagnosis,
                       "the consumers pull topic %.*s but not the group's retry topic, so they do "

@@ -42,8 +42,10 @@ static void check_ahead(struct diagnosis *diagnosis, const struct topic *topic)
 static void check_passed(struct diagnosis *diagnosis, const struct topic *topic)
 {
     struct buf commands = BUF_EMPTY;
-    int64_t skipped =
-        retention_count_skipped(diagnosis->broker, diagnosis->scope.stored_as, topic, &commands);
+    int64_t skipped;
+    if (!retention_count_skipped(diagnosis->broker, diagnosis->scope.stored_as, topic, &skipped,
+                                 &commands))
+        skipped = 0;
     bool is_restored =
         skipped && retention_shows_skipped(diagnosis->broker, diagnosis->scope.stored_as, topic);
     enum cause cause = is_restored ? CAUSE_MESSAGES_RESTORED : CAUSE_MESSAGES_SKIPPED;

@@ -430,8 +430,9 @@ static int64_t skipped_by_g(struct flow *f)
 {
     struct buf commands = BUF_EMPTY;
     settle(f);
-    int64_t count = retention_count_skipped(f->broker, SLICE("G"),
-                                            topics_find(f->broker->topics, SLICE("T")), &commands);
+    int64_t count;
+    EXPECT(retention_count_skipped(f->broker, SLICE("G"),
+                                   topics_find(f->broker->topics, SLICE("T")), &count, &commands));
     buf_done(&commands);
     return count;
 }
