@@ -38,14 +38,19 @@ bool breaks_is_former_group(const struct broker *b, struct slice topic, struct s
 /* Returns where the commit log ended at the topic's last deletion, or 0. */
 int64_t breaks_deleted_offset(const struct broker *b, struct slice topic);
 
-/* As store_was_deleted(), but it also knows a topic that had only delayed or half messages. */
-bool breaks_was_deleted(const struct broker *b, struct slice topic, int64_t log_offset);
+/* --- Records of a deleted topic --- */
 
-/* Returns false if breaks_drop_leftover() would keep every message. */
-bool breaks_may_have_leftovers(const struct broker *b);
-
-/* Returns whether a stored record that is bound for `topic` belongs to a deleted topic. */
+/* Returns whether a stored record that lies in `topic`, or is bound for it, belongs to a deleted
+ * topic. For a retry topic, the topic to which the producer sent the message counts. In doubt the
+ * answer is false, so that no message is dropped by mistake (invariant TB3). */
 bool breaks_is_leftover(const struct broker *b, const struct message *stored, struct slice topic);
+
+/* For a caller that takes an earlier record as proof that the topic has a message, and so must err
+ * on the other side. Returns whether any known deletion of the topic lies after that offset. */
+bool breaks_precedes_deletion(const struct broker *b, struct slice topic, int64_t log_offset);
+
+/* Returns false if no retry, delayed message or half message is a leftover. */
+bool breaks_may_have_leftovers(const struct broker *b);
 
 /* As breaks_is_leftover(), but that is logged, and the caller must not deliver the record. `kind`
  * names the sort of message in the log. */

@@ -34,7 +34,7 @@ int64_t breaks_deleted_offset(const struct broker *b, struct slice topic)
     return deletion ? deletion->log_offset : 0;
 }
 
-bool breaks_was_deleted(const struct broker *b, struct slice topic, int64_t log_offset)
+bool breaks_precedes_deletion(const struct broker *b, struct slice topic, int64_t log_offset)
 {
     return log_offset < breaks_deleted_offset(b, topic) ||
            store_was_deleted(b->store, topic, log_offset);
@@ -58,6 +58,9 @@ static struct slice find_sent_topic(const struct message *stored, struct slice t
 
 bool breaks_is_leftover(const struct broker *b, const struct message *stored, struct slice topic)
 {
+    /* The store's mark is exact only for the topic's own queues (README.md). */
+    bool is_in_topic = slice_eq(stored->topic, topic) && !topic_name_is_retry(topic);
+    if (is_in_topic && store_was_deleted(b->store, topic, stored->log_offset)) return true;
     if (usually(!breaks_may_have_leftovers(b))) return false;
     struct slice sent_to = find_sent_topic(stored, topic);
     /* A topic that was only taken off this broker is still owed its retries. */

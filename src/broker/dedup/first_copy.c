@@ -63,7 +63,7 @@ static bool belongs_to_topic(const struct finder *f, const struct message *recor
 {
     struct store *store = f->broker->store;
     return slice_eq(half_real_topic(record), f->send->topic_name) &&
-           !breaks_was_deleted(f->broker, f->send->topic_name, record->log_offset) &&
+           !breaks_precedes_deletion(f->broker, f->send->topic_name, record->log_offset) &&
            access_record_is_real(store, record);
 }
 

@@ -35,7 +35,7 @@ struct dedup_progress *dedup_progress_new(struct call *call, const struct dedup_
 static bool still_counts(struct broker *b, const struct dedup_send *send, int64_t log_offset)
 {
     return log_offset >= store_log_min(b->store) &&
-           !breaks_was_deleted(b, send->topic_name, log_offset) &&
+           !breaks_precedes_deletion(b, send->topic_name, log_offset) &&
            log_offset < dedup_durable_end(b, send->wait);
 }
 

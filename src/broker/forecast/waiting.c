@@ -18,19 +18,13 @@
 
 enum { BYTES_PER_UNIT = 1024 };
 
-static bool is_leftover(const struct broker *b, const struct message *m, struct slice topic)
-{
-    return m->log_offset < breaks_deleted_offset(b, topic) &&
-           m->store_ms <= breaks_deleted_ms(b, topic);
-}
-
 /* `reader` is empty for a record of a delay level. */
 static bool waits_for(const struct broker *b, struct slice record, struct slice topic,
                       struct slice reader)
 {
     struct message m;
     if (record_read(record, &m) != RECORD_WHOLE) return false;
-    if (is_leftover(b, &m, topic)) return false;
+    if (breaks_is_leftover(b, &m, topic)) return false;
     if (reader.n) {
         const struct subscription_class *class = classes_retry_reader(b, reader, m.topic);
         struct slice origin = properties_get(m.properties, SLICE("RETRY_TOPIC"));
@@ -99,7 +93,7 @@ static MUST_CHECK bool read_previous_timer(struct waiting_count *count, struct w
     if (!store_try_read(b->store, &request, &result)) return false;
     walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
     bool is_read = result.slices && record_read(result.slice[0].bytes, &m) == RECORD_WHOLE;
-    if (is_read && is_leftover(b, &m, topic)) {
+    if (is_read && breaks_is_leftover(b, &m, topic)) {
         count->timer_offset = 0;
     } else {
         count->new_timers += !is_read || is_pending_timer(b, &m, topic);
@@ -117,6 +111,8 @@ static enum walk_result count_timers(struct waiting_count *count, struct walk *w
     struct broker *b = walk->broker;
     *out = feature_timed(b) ? timer_metrics_get(feature_wheel(b)->metrics, topic) : 0;
     if (*out <= 0 || !breaks_deleted_offset(b, topic)) return WALK_DONE;
+    /* The timers of a retry topic outlive its deletion. */
+    if (topic_name_is_retry(topic)) return WALK_DONE;
     if (tasks_mono_ms(b->tasks) - walk->started_ms > walk->reads_for_ms / 4) return WALK_DONE;
     if (!count->seeks_timers)
         count->timer_offset = store_max_offset(b->store, SLICE(TIMER_TOPIC), 0);

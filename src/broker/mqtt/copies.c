@@ -4,6 +4,7 @@
  * reads. It precedes the checkpoint's marker, so no replay routes it. */
 #include "broker/mqtt/state.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/write_gate.h"
 #include "codec/bytes/compress.h"
 #include "codec/lmq.h"
@@ -39,7 +40,7 @@ bool mqtt_host_read_copy(struct broker *b, int64_t log_offset, struct buf *out)
     err_t e = store_record_at(b->store, log_offset, &bytes);
     bool is_cold = err_code(e) == ERR_NOT_IN_MEMORY;
     if (!e && record_read(bytes.bytes, &record) == RECORD_WHOLE &&
-        !store_was_deleted(b->store, record.topic, log_offset))
+        !breaks_is_leftover(b, &record, record.topic))
         copy = copy_of(&record, &feature_mqtt(b)->properties);
     err_drop(e, "the record is read again from the disk, or sessions skip it as they would here");
     if (!is_cold) mqtt_copy_put(&copy, out);

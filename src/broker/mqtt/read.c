@@ -1,6 +1,7 @@
 /* read.c: reads the message of a reference, without waiting for the disk. */
 #include "broker/mqtt/state.h"
 
+#include "broker/breaks/breaks.h"
 #include "codec/stored/record.h"
 
 static void resume_reads(struct store_fetch *fetch)
@@ -44,7 +45,7 @@ static enum mqtt_read read_record(struct mqtt_state *host, int64_t log_offset, s
         return is_cold ? MQTT_READ_LATER : MQTT_READ_GONE;
     }
     record_read(host->last_read.bytes, out);
-    return store_was_deleted(store, out->topic, log_offset) ? MQTT_READ_GONE : MQTT_READ_READY;
+    return breaks_is_leftover(host->broker, out, out->topic) ? MQTT_READ_GONE : MQTT_READ_READY;
 }
 
 enum mqtt_read mqtt_read_journal(void *ctx, int64_t log_offset, struct slice *out)

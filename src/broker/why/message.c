@@ -405,8 +405,7 @@ static void tell_progress(struct quest *q, const struct message *m)
         verdict_close(&filter);
     }
     struct slice origin = properties_get(m->properties, SLICE("RETRY_TOPIC"));
-    if (topic_name_is_retry(topic) && m->log_offset < breaks_deleted_offset(b, origin) &&
-        topics_find(b->topics, origin))
+    if (topic_name_is_retry(topic) && breaks_is_leftover(b, m, topic))
         answer_say(&q->answer, "the message %s is a retry from before topic %.*s was deleted and "
                    "created again. Unless group %.*s had consumed it by then, it is dropped",
                    position, SLICE_ARG(origin), SLICE_ARG(q->group));

@@ -2,10 +2,12 @@
 #include "flow/consuming/pop_kit.h"
 
 #include "broker/breaks/table.h"
+#include "codec/body/body_loss.h"
 #include "codec/handle/message_id.h"
 #include "flow/definitions/kinds_kit.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/replication/pair_kit.h"
+#include "flow/security/signed_caller.h"
 
 enum { SAVED_MS = 12000, OLD = 5, PULLS_MAX = 20 };
 enum style { PUSH, LITE, BROADCAST, STYLES };
@@ -287,6 +289,44 @@ TEST(breaks, retries_stay_until_their_topic_is_created_again)
     send_back(f, log_offset_of(flow_send(f, "T", 0, "", "new")));
     sim_run_for(f->sim, 2000);
     EXPECT_TEXT(pair_bodies(f, "%RETRY%G"), "new");
+    end(&s);
+}
+
+static int64_t preview_deletion_of_retries(struct flow *f)
+{
+    struct loss_report report;
+    int64_t messages = 0;
+    int32_t opaque = signed_begin(f->caller, NULL, REQUEST_PREVIEW_TOPIC_CHANGE, "topic=%RETRY%G",
+                                  "{\"deletesTopic\":true}");
+    struct answer *reply = caller_reply(f->caller, opaque, SAVED_MS);
+    EXPECT_OK(bean_decode(&loss_report_bean, reply->frame.body, &f->arena, "report", &report));
+    for (size_t i = 0; i < report.rows.count; i++)
+        messages += report.rows.items[i].messages;
+    answer_free(reply);
+    return messages;
+}
+
+TEST(breaks, a_preview_counts_the_waiting_retries_that_would_arrive)
+{
+    struct scene s = begin(NOTHING);
+    struct flow *f = s.flow;
+    struct send_back_header later = {.offset = log_offset_of(flow_send(f, "T", 0, "", "old")),
+                                     .group = SLICE("G"),
+                                     .delay_level = 10};
+    EXPECT_EQ(flow_code(f, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &later, "", NULL), 0);
+    EXPECT_EQ(flow_send(f, "%RETRY%G", 0, "TIMER_DELAY_SEC=600", "timer").code, 0);
+    sim_run_for(f->sim, 1000);
+    struct delete_topic_header retries = {.topic = SLICE("%RETRY%G")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &retries, "", NULL),
+              0);
+    flow_make_topic(f, "%RETRY%G", 1);
+    EXPECT_EQ(preview_deletion_of_retries(f), 2);
+    recreate(f);
+    EXPECT_EQ(preview_deletion_of_retries(f), 1);
+    sim_run_for(f->sim, 610000);
+    caller_close(f->caller); /* The broker has closed the idle connection. */
+    f->caller = flow_caller(f);
+    EXPECT_TEXT(pair_bodies(f, "%RETRY%G"), "timer");
     end(&s);
 }
 

@@ -240,6 +240,18 @@ TEST(stranded, the_deletion_of_a_topic_counts_its_due_retries)
     flow_stop(f);
 }
 
+TEST(stranded, why_does_not_call_a_retry_dropped_that_is_delivered)
+{
+    struct flow *f = start_with_young_group();
+    sim_process_set_clock(f->process, -3600000); /* The retries now seem newer than the deletion. */
+    ask(f, REQUEST_DELETE_TOPIC_IN_BROKER, "");
+    flow_make_topic(f, "A", CLASS_QUEUES);
+    struct slice answer = ask(f, REQUEST_WHY_MESSAGE, "");
+    EXPECT(!memmem(answer.p, answer.n, "was deleted", strlen("was deleted")));
+    EXPECT_EQ(flow_pull(f, "%RETRY%G", 0, 0, "*").count, 3);
+    flow_stop(f);
+}
+
 TEST(stranded, expired_retries_are_logged_and_arrive_when_the_limit_is_taken_back)
 {
     struct flow *f = start_with_young_group();
