@@ -1,5 +1,6 @@
 #include "broker/transaction/transaction.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/resize/drain_state/blockers.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
@@ -317,7 +318,7 @@ static bool has_ended(const struct lookup *l, const struct store_found *found)
         struct message m;
         if (record_read(found->record[i].bytes, &m) != RECORD_WHOLE || m.born_ms != l->born_ms) continue;
         /* This is an earlier send of the message, which went with its topic. */
-        if (m.log_offset < l->log_offset && store_was_deleted(l->t->broker->store, l->topic, m.log_offset)) continue;
+        if (m.log_offset < l->log_offset && breaks_precedes_deletion(l->t->broker, l->topic, m.log_offset)) continue;
         /* Another user can commit a message of its own with the same key and time. */
         if (l->owner.n && !slice_eq(properties_get(m.properties, PROPERTY_TRANSACTION_OWNER), l->owner)) continue;
         if (l->place == GIVEN_UP || (m.sys_flag & SYS_FLAG_TRANSACTION_MASK) == SYS_FLAG_TRANSACTION_COMMIT) return true;

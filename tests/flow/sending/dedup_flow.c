@@ -409,6 +409,20 @@ TEST(dedup, an_expired_log_file_stays_until_the_window_ends_or_the_disk_is_short
     }
 }
 
+/* The store does not know the deletion of a topic that has no queue yet. */
+TEST(dedup, a_delayed_commit_to_a_deleted_topic_does_not_end_a_later_transaction)
+{
+    struct flow *f = start_with_window(NULL);
+    EXPECT_EQ(end_transaction(f, send_new(f, HALF "DELAY=2;UNIQ_KEY=a", "x"), COMMIT), 0);
+    recreate_topic(f);
+    struct sent again = send_new(f, HALF "DELAY=2;UNIQ_KEY=a", "x");
+    flow_crash(f);
+    EXPECT_EQ(end_transaction(f, again, COMMIT), 0);
+    sim_run_for(f->sim, 10000);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
 TEST(dedup, a_send_whose_write_failed_is_stored_by_its_retry)
 {
     struct flow *f = start_with_window(NULL);
