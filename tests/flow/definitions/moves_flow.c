@@ -542,6 +542,26 @@ TEST(moves, due_retries_move_once_when_their_consumers_are_away)
     managed_free(m);
 }
 
+TEST(moves, a_due_retry_of_a_recreated_topic_does_not_move)
+{
+    struct managed *m = start(2, 1, usual);
+    struct flow *b = managed_flow(m, B);
+    fail_message(m, "old", 1);
+    sim_run_for(m->sim, LATE_MS);
+    kinds_change(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+    kinds_put_topic(m, A, "T", QUEUES, FOR_CLUSTER);
+    fail_message(m, "new", 1);
+    sim_run_for(m->sim, LATE_MS);
+    begin_drain(m, A);
+    sim_run_for(m->sim, DELAY_MS / 3);
+    await_drained(m, A);
+    sim_run_for(m->sim, LATE_MS);
+    struct pulled moved = flow_pull(b, "%RETRY%G", 0, flow_offset(b, "G", "%RETRY%G", 0), "*");
+    EXPECT_EQ(moved.count, 1);
+    EXPECT_TEXT(moved.messages[0].body, "new");
+    managed_free(m);
+}
+
 TEST(moves, a_due_retry_stays_for_an_online_group_and_then_moves_to_its_class)
 {
     struct managed *m = start(2, 1, isolated);

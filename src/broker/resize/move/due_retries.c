@@ -1,5 +1,6 @@
 /* due_retries.c: moves the backlog of retry topics whose consumers are away. A consumer that is
  * here could get a message while it moves, and so gets them all here. The drain counts them. */
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/resize/move/mover.h"
 #include "broker/resize/move/read.h"
@@ -48,6 +49,8 @@ static bool add_retry(void *ctx, struct slice record, const struct message *m)
         classes_retry_reader(b, buf_slice(&move->stored_as), m->topic);
     (void)record;
     if (class && !classes_gets_retry(class, m->properties)) return true;
+    /* The target would store it as a new record, and so deliver it. */
+    if (!move->is_popped && breaks_drop_leftover(b, m, m->topic, "retry")) return true;
     return names_its_reader(move, m->properties) &&
            move_batch_add(move->batch, m, tasks_wall_ms(b->tasks));
 }
