@@ -11,7 +11,8 @@ from broker_uses import FUNCTION, NOT_CODE, feature_of
 
 ORIGINS = "src/broker/admission/origins.def"
 ATTRIBUTES = "src/catalog/attributes.def"
-CITING_CELL = re.compile(r"\bOWN\(([^)]*)\)")
+CITING_CELL = re.compile(r"(?<!#define )\b(OWN|DELETED(?!\(NONE\)))\(([^)]*)\)")
+DELETION_CALL = re.compile(r"\bbreaks_(is_leftover|drop_\w+)\(")
 ATTRIBUTE_ROW = re.compile(r'^ATTRIBUTE\(\w+, "([^"]+)"', re.MULTILINE)
 # The macro for a name, or a literal in a call such as topic_attribute(config, SLICE("name")).
 ATTRIBUTE_USE = re.compile(
@@ -20,19 +21,27 @@ ATTRIBUTE_USE = re.compile(
 )
 
 
+def read_functions(broker: Path, files: list[Path]) -> Iterator[tuple[str, str]]:
+    """Yields each function of the broker as feature:function, with its body."""
+    for path in files:
+        if not path.is_relative_to(broker):
+            continue
+        feature = feature_of(str(path.relative_to(broker)))
+        code = NOT_CODE.sub("", path.read_text())
+        for match in FUNCTION.finditer(code):
+            yield f"{feature}:{match[2]}", code[match.end() : code.find("\n}", match.end())]
+
+
 def check_origins(root: Path, files: list[Path]) -> Iterator[str]:
-    """Each feature:function in a cell must be defined. Most are static, and cannot be linked."""
-    broker = root / "src/broker"
-    defined = {
-        f"{feature_of(str(path.relative_to(broker)))}:{name}"
-        for path in files
-        if path.is_relative_to(broker)
-        for _, name in FUNCTION.findall(NOT_CODE.sub("", path.read_text()))
-    }
-    for cell in CITING_CELL.findall(NOT_CODE.sub("", (root / ORIGINS).read_text())):
+    """Most functions that the cells name are static, so the linker cannot look for them."""
+    functions = list(read_functions(root / "src/broker", files))
+    for kind, cell in CITING_CELL.findall(NOT_CODE.sub("", (root / ORIGINS).read_text())):
         for name in map(str.strip, cell.split(",")):
-            if name != "..." and name not in defined:
+            bodies = [body for other, body in functions if other == name]
+            if not bodies:
                 yield f"{ORIGINS}: the broker has no feature:function '{name}'"
+            elif kind == "DELETED" and not any(map(DELETION_CALL.search, bodies)):
+                yield f"{ORIGINS}: {name} does not ask whether a topic was deleted"
 
 
 def check_attributes(root: Path, files: list[Path]) -> Iterator[str]:

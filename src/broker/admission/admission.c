@@ -11,12 +11,15 @@ enum stage { BROKER, TOPIC, MESSAGE };
 enum scope { ALL_TOPICS, ONE_TOPIC };
 
 static const uint8_t cells[][ADMISSION_CHECKS] = {
-#define ORIGIN(name, ...) [FROM_##name] = {__VA_ARGS__},
+#define ORIGIN(name, deleted, ...) [FROM_##name] = {__VA_ARGS__},
 #define INDIRECT(name, ...)
 #include "broker/admission/origins.def"
 };
 
-#define REQUIRE_COLUMNS(name, ...)                                                                 \
+/* If the first column is not DELETED(...), its pasted name is unknown to the compiler. */
+#define REQUIRE_DELETED(...) (sizeof #__VA_ARGS__ > 1)
+#define REQUIRE_COLUMNS(name, deleted, ...)                                                        \
+    _Static_assert(REQUIRE_##deleted, #name " has an empty DELETED()");                            \
     _Static_assert(sizeof((uint8_t[]){__VA_ARGS__}) == ADMISSION_CHECKS,                           \
                    #name " needs one column for each check");
 #define ORIGIN REQUIRE_COLUMNS

@@ -13,7 +13,7 @@ static const struct {
         POP_RETRY[ADMISSION_CHECKS];
 } rows = {
 #define ORIGIN(name, ...)
-#define INDIRECT(name, ...) .name = {__VA_ARGS__},
+#define INDIRECT(name, deleted, ...) .name = {__VA_ARGS__},
 #include "broker/admission/origins.def"
 };
 
