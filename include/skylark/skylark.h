@@ -35,7 +35,7 @@ extern "C" {
 #define SKY_MUST_CHECK
 #endif
 
-#define SKY_VERSION "0.4.0"
+#define SKY_VERSION "0.5.0"
 /* Of the library that is loaded. Thread: any. */
 SKY_API const char *sky_version(void);
 

@@ -2,6 +2,6 @@
 #ifndef SKYLARK_BASE_VERSION_H
 #define SKYLARK_BASE_VERSION_H
 
-#define SKYLARK_VERSION "0.4.0"
+#define SKYLARK_VERSION "0.5.0"
 
 #endif
