@@ -34,7 +34,19 @@ def unpack(dist: Path, home: Path, architecture: str = "amd64") -> None:
 
 def every_file_has_its_checksum(dist: Path, _directory: Path) -> None:
     checked = re.findall("(.*): OK", host.run("sha256sum", "--check", "SHA256SUMS", cwd=dist))
-    assert len(checked) == 8 and {*checked, "SHA256SUMS"} == set(os.listdir(dist)), checked
+    assert len(checked) == 9 and {*checked, "SHA256SUMS"} == set(os.listdir(dist)), checked
+
+
+def the_bundled_libraries_are_listed(dist: Path, _directory: Path) -> None:
+    _, *lines = only(dist, "*-libraries.txt").read_text().splitlines()
+    listed = {(file, name) for file, _origin, name, _version in map(str.split, lines)}
+    for pattern, names in {
+        "skylark_*.deb": ["libjs-chart.js"],
+        "*.tar.gz": ["libjs-chart.js", "libc6", "go.etcd.io/etcd/server/v3", "go"],
+        "*.tar": ["libjs-chart.js", "libc6", "busybox"],
+    }.items():
+        wanted = {(path.name, name) for path in dist.glob(pattern) for name in names}
+        assert wanted and wanted <= listed, wanted - listed
 
 
 def helm_reads_the_chart(dist: Path, _directory: Path) -> None:
@@ -197,6 +209,7 @@ def the_arm64_image_runs_under_qemu(dist: Path, directory: Path) -> None:
 
 CHECKS = (
     every_file_has_its_checksum,
+    the_bundled_libraries_are_listed,
     helm_reads_the_chart,
     everything_has_its_licence,
     programs_link_with_the_library,
