@@ -7,38 +7,17 @@ Its last replica and the second name server are killed, and all other servers ar
 
 import itertools
 import os
-import threading
 import time
-from collections.abc import Iterator
-from typing import NamedTuple
 
 from kit import live_heap, proc, skylark
+from kit.backup_site import wait_for_point
 
-from ledger import clients
+from ledger import growth
 from ledger.cluster import GROUPS
+from ledger.growth import Pause, Usage
 from ledger.schedule import Schedule
 
-WINDOWS = 6  # The first is the warm-up.
-SAMPLE_EVERY_S, STEP_PAUSE_S = 5, 20
-# Stalled consumers fill the tier's cache for about half of the time, so a median would jump
-# between two levels. Both levels are checked.
-PERCENTILES = 20, 80
-
-
-class Usage(NamedTuple):
-    memory_mib: float
-    open_files: float
-    allocations: float = 0
-    allocated_mib: float = 0
-
-    def __str__(self) -> str:
-        return "{:.1f}/{:.0f}/{:.0f}/{:.2f}".format(*self)
-
-
-MAX_GROWTH = Usage(memory_mib=1.1, open_files=1.1, allocations=1.02, allocated_mib=1.1)
-NOISE = Usage(memory_mib=2, open_files=4, allocations=300, allocated_mib=0.5)
-# Of a TLS connection. Their number varies as the leader moves, and has its own limit.
-ALLOCATIONS_PER_FILE = 250
+SAMPLES_PER_PAUSE, SAMPLE_EVERY_S = 10, 2
 
 
 def measure(processes: list[skylark.Process]) -> Usage:
@@ -50,32 +29,6 @@ def measure(processes: list[skylark.Process]) -> Usage:
         blocks_by_size.total(),
         allocated_bytes / 2**20,
     )
-
-
-def percentile(values: tuple[float, ...], percent: int) -> float:
-    return sorted(values)[(len(values) - 1) * percent // 100]
-
-
-def windows(samples: list[Usage], percent: int) -> list[Usage]:
-    bounds = [len(samples) * i // WINDOWS for i in range(WINDOWS + 1)]
-    return [
-        Usage(*(percentile(values, percent) for values in zip(*samples[start:end], strict=True)))
-        for start, end in itertools.pairwise(bounds)
-    ]
-
-
-def without_new_connections(usage: Usage, first: Usage) -> Usage:
-    added = max(0, usage.open_files - first.open_files)
-    return usage._replace(allocations=usage.allocations - added * ALLOCATIONS_PER_FILE)
-
-
-def growth(samples: list[Usage]) -> Iterator[str]:
-    for percent in PERCENTILES:
-        _, first, *later = windows(samples, percent)
-        for i, name in enumerate(Usage._fields):
-            highest = max(without_new_connections(window, first)[i] for window in later)
-            if highest > first[i] * MAX_GROWTH[i] + NOISE[i]:
-                yield f"{name} p{percent} grew from {first[i]:.1f} to {highest:.1f}"
 
 
 class Soak:
@@ -90,42 +43,55 @@ class Soak:
             "proxy": [self.cluster.proxy],
             "console": [self.cluster.console],
         }
-        self.samples: dict[str, list[Usage]] = {name: [] for name in self.watched}
-        self.stopping = threading.Event()
+        self.pauses: dict[str, list[Pause]] = {name: [] for name in self.watched}
 
     def run(self, minutes: int) -> None:
         end = time.monotonic() + minutes * 60
-        sampler = clients.spawn(self.sample)
         steps = self.steps
         faults = [steps.stall_consumers, self.kill_leader, steps.pause_clients, self.freeze_leader]
         faults += [self.move_leader, self.kill_name_server, steps.freeze_etcd]
-        try:
-            for fault in itertools.cycle(faults):
-                if time.monotonic() >= end:
-                    break
-                print(f"  {time.strftime('%X')} {fault.__name__}", flush=True)
-                fault()
-                self.cluster.wait_until_whole()
-                steps.watch()
-                time.sleep(STEP_PAUSE_S)
-            assert sampler.is_alive(), "the measurement ended early"
-        finally:
-            self.stopping.set()
-            sampler.join()
-        print("  ledger,", "/".join(Usage._fields))
-        for (name, samples), percent in itertools.product(self.samples.items(), PERCENTILES):
-            print(f"  ledger, {name}, p{percent}:", *windows(samples, percent), flush=True)
+        for fault in itertools.cycle(faults):
+            if time.monotonic() >= end:
+                break
+            print(f"  {time.strftime('%X')} {fault.__name__}", flush=True)
+            fault()
+            self.settle()
+            self.sample(fault.__name__)
 
     def findings(self) -> list[str]:
-        return [f"{name}: {text}" for name, each in self.samples.items() for text in growth(each)]
+        print("  ledger,", "/".join(Usage._fields))
+        for name, pauses in self.pauses.items():
+            print(f"  ledger, {name}:", *growth.lower_levels(pauses), flush=True)
+        return [
+            f"{name}: {text}" for name, each in self.pauses.items() for text in growth.find(each)
+        ]
 
-    def sample(self) -> None:
-        with (self.cluster.directory / "usage.log").open("w", buffering=1) as log:
-            while not self.stopping.wait(SAMPLE_EVERY_S):
+    def settle(self) -> None:
+        """Afterwards, a measured replica of each group leads, and has listed the tier."""
+        cluster = self.cluster
+        cluster.wait_until_whole()
+        if cluster.leader(GROUPS[1]) is self.changing[-1]:
+            self.transfer_to(1)
+        self.steps.watch()
+        cluster.wait_for("the backup's first check", lambda: wait_for_point(cluster.admin))
+
+    def count_tier_entries(self, group: str) -> int:
+        """Counts the segments and manifests in the bucket. Other servers than brokers have none."""
+        directories = self.cluster.directory.glob(f"minio-*/data/*/*/{group}/tier/*/*")
+        return sum(len(os.listdir(directory)) for directory in directories)
+
+    def sample(self, fault: str) -> None:
+        for name, pauses in self.pauses.items():
+            pauses.append(Pause(fault, self.count_tier_entries(name), []))
+        with (self.cluster.directory / "usage.log").open("a") as log:
+            for _ in range(SAMPLES_PER_PAUSE):
+                time.sleep(SAMPLE_EVERY_S)
                 for name, processes in self.watched.items():
                     usage, (blocks_by_size, _) = measure(processes), live_heap.measure(processes)
-                    self.samples[name].append(usage)
-                    print(time.strftime("%X"), name, usage, dict(blocks_by_size), file=log)
+                    pause = self.pauses[name][-1]
+                    pause.samples.append(usage)
+                    facts = name, fault, pause.tier_entries, usage, dict(blocks_by_size)
+                    print(time.strftime("%X"), *facts, file=log)
 
     def transfer_to(self, index: int) -> None:
         cluster, target = self.cluster, self.changing[index]
