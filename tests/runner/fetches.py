@@ -20,7 +20,7 @@ GO = "fetch/go-remoting", "fetch/go-grpc"
 CLIENTS = *JARS, *JAVA_CLIENTS, *JAVA_SDK, *GO
 SDKS = *CLIENTS, "fetch/python-sdk"
 PROMTOOL = ("fetch/promtool",)
-COMMITS = "ad6a7d8", "d0b0f997"
+COMMITS = "ad6a7d8", "d0b0f997", "51853131"
 RELEASES = tuple(f"build/release-{commit}" for commit in COMMITS)
 
 
