@@ -1,6 +1,7 @@
 """A replica with lite subscriptions, subscription classes, skipped messages and an ordered topic
 amid a merge."""
 
+import ctypes
 import json
 import time
 from pathlib import Path
@@ -29,13 +30,25 @@ groups:
 TABLES = "liteSubscriptions subscriptionClasses unconsumedDeleted topicLayouts".split()
 
 
+def java_hash(text: str) -> int:
+    return ctypes.c_int32(sum(ord(c) * 31**i for i, c in enumerate(reversed(text)))).value
+
+
 def join(
-    node: Node, group: str, topic: str, expression: str, model: str = "CLUSTERING"
+    node: Node,
+    group: str,
+    topic: str,
+    expression: str,
+    model: str = "CLUSTERING",
+    kind: str = "CONSUME_PASSIVELY",
 ) -> remoting.Caller:
-    """Connects a push consumer, whose client id is its expression without spaces."""
+    """Connects a consumer, whose client id is its expression without spaces."""
     subscription = {"topic": topic, "subString": expression, "subVersion": 1}
     subscription["expressionType"] = "SQL92" if " " in expression else "TAG"
-    consumer = {"groupName": group, "consumeType": "CONSUME_PASSIVELY", "messageModel": model}
+    if "||" in expression:
+        tags = expression.split("||")
+        subscription |= {"tagsSet": tags, "codeSet": [java_hash(tag) for tag in tags]}
+    consumer = {"groupName": group, "consumeType": kind, "messageModel": model}
     consumer["subscriptionDataSet"] = [subscription]
     body = {"clientID": expression.replace(" ", ""), "consumerDataSet": [consumer]}
     caller = remoting.Caller(node.broker)

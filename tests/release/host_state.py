@@ -44,9 +44,11 @@ def init(binary: Path, directory: Path, words: str = "mq1 mq2 mq3 --take-in mq1"
     run(binary, "cluster", "init", *words.split(), "--out", directory / "cluster")
 
 
-def run_functions(directory: Path, etcd: Etcd, script: str, **variables: object) -> str:
+def run_functions(
+    directory: Path, etcd: Etcd, script: str, host: str = "mq1", **variables: object
+) -> str:
     """`install` and `join` cannot be sourced, so their functions are cut out."""
-    here = directory / "cluster/mq1"
+    here = directory / "cluster" / host
     variables |= {"here": here, "work": directory}
     lines = [f"{name}={shlex.quote(str(value))}" for name, value in variables.items()]
     lines += [f"cd {shlex.quote(str(directory / 'data'))}", PRELUDE]
