@@ -124,6 +124,10 @@ static void limit_cpu_time(void)
 
 int main(int argc, char **argv)
 {
+    if (argc > 1 && !strcmp(argv[1], "--list")) {
+        for (size_t i = 0; i < count; i++) puts(tests[i].name);
+        return 0;
+    }
     limit_cpu_time();
     begin_log();
     if (argc > 1) cmocka_set_test_filter(argv[1]);

@@ -204,8 +204,8 @@ def soak(plan):
 
 def negations(plan):
     count = plan.amount("NEGATIONS", 20, 20)
-    options = {"cores": CORES, "seconds": 150 * (count + 2), "env": plan.seeds}
-    yield batch("negations/run", "tests/negations/run", count, **options)
+    options = {"cores": CORES, "seconds": 1000 + 50 * count, "env": plan.seeds}
+    yield batch("negations/run", "tests/negations/run", "--count", count, **options)
 
 
 # The parts of a run that names none.

@@ -15,6 +15,7 @@ static const char usage[] =
     "usage: skylark_sim PRESET SEED [COUNT]   runs COUNT seeds; SEED may be \"random\"\n"
     "       skylark_sim smoke [PRESET]        one seed\n"
     "       skylark_sim quick [PRESET]        a few fixed seeds, and the kept ones\n"
+    "       skylark_sim list [PRESET]         prints the presets and seeds of `quick`\n"
     "       skylark_sim full [PRESET]         many fixed seeds, and all other checks\n"
     "       skylark_sim night [PRESET]        20 times as many seeds, from a random start\n"
     "       skylark_sim repeat [PRESET]       checks that a seed repeats its run\n"
@@ -178,6 +179,17 @@ static void check_quick(struct run_options run)
     check_kept(run);
 }
 
+static void list_quick(struct run_options run)
+{
+    const char *name = run.preset->name;
+    for (int seed = 1; seed <= run.preset->quick_seeds; seed++)
+        printf("%s %d\n", name, seed);
+#define KEPT(preset, seed, finding)                                                                \
+    if (!strcmp(preset, name)) printf("%s %s\n", name, #seed);
+#include "sim/model/kept_seeds.def"
+#undef KEPT
+}
+
 static void check_full(struct run_options run)
 {
     const struct preset *p = run.preset;
@@ -199,6 +211,7 @@ static const struct suite {
 } suites[] = {
     {"smoke", check_smoke},
     {"quick", check_quick},
+    {"list", list_quick},
     {"full", check_full, .plants_bugs = true},
     {"night", check_night},
     {"repeat", check_repeat},
