@@ -1,5 +1,6 @@
 #include "backup/backup_fixture.h"
 
+#include "backup/key_probe.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
@@ -198,6 +199,20 @@ static void await(struct machine *m)
         world_run(STEP_MS);
     }
     m->is_done = false;
+}
+
+static void on_probed(void *m, err_t e)
+{
+    ((struct machine *)m)->error = e;
+    on_done(m);
+}
+
+err_t machine_probe_keys(struct machine *m)
+{
+    struct backup_source source = source_of(m);
+    EXPECT_OK(key_probe_start(&source, on_probed, m));
+    await(m);
+    return m->error;
 }
 
 static void expect_cleared(void *ctx, const char *name)

@@ -44,6 +44,8 @@ void machine_expect(struct machine *m, const char *topic, int64_t first, int64_t
 
 /* Restores to the machine's disk, and on success takes the identity from the mark. */
 err_t machine_restore(struct machine *m, struct restore_options options) MUST_CHECK;
+/* Returns what key_probe_start() finds with the machine's keys. */
+err_t machine_probe_keys(struct machine *m) MUST_CHECK;
 /* Expects that a repeated restore knows what to do with each file. */
 void machine_expect_resumable(struct machine *m);
 /* Returns a new machine with an open, restored store. */

@@ -301,6 +301,16 @@ static err_t restore_with(const char *keys, int64_t expected_lineage)
     return e;
 }
 
+TEST(health, a_probe_fails_only_without_the_key_of_the_backup)
+{
+    begin_with(10, false);
+    struct machine *other = machine_new();
+    EXPECT_OK(machine_probe_keys(other));
+    EXPECT_OK(seal_keys_parse(SLICE(NEW_KEY), &other->keys));
+    EXPECT_ERR(machine_probe_keys(other), ERR_CONFIG);
+    world_end();
+}
+
 TEST(health, a_restore_takes_the_successor_until_the_old_lineage_continues)
 {
     struct machine *m = begin_with(10, true);

@@ -468,6 +468,7 @@ room(broker
     why/verdict.c
   TESTS
     backup/fork_rule_test.c
+    backup/repeats_test.c
     breaks/offset_rules_test.c
     classes/peer_rule_test.c
     classes/share/rules_test.c
@@ -496,6 +497,7 @@ room(broker
     rules/backoff_test.c
     rules/output_test.c
     rules/spec_test.c
+    stats/latency_test.c
     stats/stats_test.c
     transaction/halves_test.c
     transaction/selection_test.c

@@ -279,6 +279,7 @@ flow_program(definitions_flow_test
     cluster/role_change_flow.c
     definitions/accounts_flow.c
     definitions/membership_flow.c
+    definitions/shard_flow.c
   USES managed_kit)
 
 add_subdirectory(mqtt)

@@ -1,5 +1,6 @@
 #include "broker/mirrors/survey.h"
 
+#include "broker/mirrors/replies.h"
 #include "kit/test.h"
 
 static err_t take_reply(struct survey *survey, const char *what, const struct frame *reply)
@@ -70,4 +71,10 @@ TEST(survey_pending, a_revive_queue_is_searched_until_a_checkpoint_or_its_end)
         EXPECT_EQ(survey.revive_tail_count, cases[i].queues_left);
         err_free(e);
     }
+}
+
+TEST(survey_pending, delay_levels_are_counted_by_the_words_of_their_key)
+{
+    EXPECT_EQ(delay_level_count_decode(SLICE("a=1 2\nmessageDelayLevel=1s  5s 1m\nb=3\n")), 3);
+    EXPECT_EQ(delay_level_count_decode(SLICE("a=1 2\n")), 0);
 }

@@ -761,6 +761,25 @@ TEST(compaction, entries_that_are_missing_or_damaged_are_made_again_from_the_rec
     }
 }
 
+TEST(compaction, a_record_with_a_wrong_queue_offset_costs_only_itself_when_entries_are_made_again)
+{
+    enum { QUEUE_OFFSET_AT = 20, DAMAGED_RECORD = 2 };
+    static const char log[] = LOG_FOLDER "/00000000000000000000";
+    static const uint8_t offsets[][8] = {{0}, {1}}; /* below and above all others */
+    for (size_t i = 0; i < 2; i++) {
+        struct store_fixture *f = compacted(16);
+        store_fixture_close(f);
+        int64_t at = 0;
+        for (int k = 0; k < DAMAGED_RECORD; k++) at += get_be32(sim_fs_peek(f->disk, log).p + at);
+        overwrite(f, log, at + QUEUE_OFFSET_AT, offsets[i], sizeof offsets[i]);
+        EXPECT_OK(fs_remove(sim_fs_disk(f->disk), ENTRY_FOLDER "/00000000000000000000"));
+        start(f);
+        expect_all(f, "2:a2 17:b17 27:c27");
+        EXPECT_EQ(count_messages(f), 25);
+        store_fixture_free(f);
+    }
+}
+
 TEST(compaction, a_damaged_record_is_passed_reported_once_and_counted)
 {
     struct store_fixture *f = compacted(17);

@@ -280,6 +280,25 @@ TEST(index_file, damaged_chains_end_instead_of_going_round)
 }
 
 /* Entry 22 begins 4 bytes before the end of a sector: its hash is all that lies there. */
+TEST(index_file, a_header_is_doubtful_if_its_count_of_entries_is_impossible)
+{
+    enum { COUNT_AT = 36 };
+    struct index_fixture x;
+    struct file *f;
+    uint8_t stated[4];
+    begin(&x);
+    add(&x, 1, 100, 1000);
+    reopen(&x);
+    EXPECT(!x.f->doubtful);
+    put_be32(stated, (uint32_t)-1);
+    EXPECT_OK(fs_open(fs_real(), x.path, FILE_WRITE, &f));
+    EXPECT_OK(file_write_at(f, COUNT_AT, stated, sizeof stated));
+    file_close(f);
+    reopen(&x);
+    EXPECT(x.f->doubtful);
+    end(&x);
+}
+
 TEST(index_file, a_header_that_counts_more_slots_than_there_are_or_fewer_than_none_takes_the_nearest_number)
 {
     static const struct { int32_t stated, becomes; } cases[] = {{INT32_MAX, 7}, {INT32_MIN, 0}, {3, 3}};
@@ -315,6 +334,17 @@ TEST(index_file, an_entry_of_which_the_disk_has_the_second_half_alone_ends_what_
     EXPECT_EQ(x.f->next, SPLIT);
     EXPECT_EQ(x.f->end_offset, (SPLIT - 1) * 300);   /* from there on keys are taken from the log again */
     EXPECT_EQ(index_file_find(x.f, 100 + SPLIT - 1, 0, INT64_MAX, found, 10), 1);
+    end(&x);
+}
+
+TEST(index_file, a_split_entry_that_begins_a_chain_is_kept_if_another_follows)
+{
+    enum { SPLIT = 22 };
+    struct index_fixture x;
+    begin(&x);
+    for (int i = 1; i < SPLIT + 3; i++) add(&x, i == SPLIT ? 101 : 100, i * 300, 5000);
+    EXPECT_OK(index_file_repair(x.f, NULL));
+    EXPECT_EQ(x.f->next, SPLIT + 3);
     end(&x);
 }
 

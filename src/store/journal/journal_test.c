@@ -575,3 +575,15 @@ TEST(journal, a_start_that_is_interrupted_anywhere_is_followed_by_one_that_succe
         }
     }
 }
+
+TEST(journal, a_long_tail_wastes_at_most_an_eighth_of_its_memory)
+{
+    enum { LONG_BYTES = 4096 };
+    struct queue_files files = {0};
+    struct consume_queue q = {.files = &files, .kind = QUEUE_OF_SINGLES};
+    while (q.tail.n < 100 * LONG_BYTES) {
+        size_t entry_bytes = queue_tail_add(&q, &(struct queue_entry){.size = 100}).n;
+        if (q.tail.n > LONG_BYTES) EXPECT(q.tail.cap <= q.tail.n + q.tail.n / 8 + entry_bytes);
+    }
+    buf_done(&q.tail);
+}

@@ -233,6 +233,21 @@ TEST(batch_queue, single_messages_have_entries_among_those_of_batches_whatever_e
 }
 
 /* A folder tells what a topic keeps; without it the first batch does, and what came before moves over to its queue. */
+TEST(batch_queue, single_messages_keep_their_offsets_when_they_move_over_after_older_ones_expired)
+{
+    struct store_fixture *f = begin();
+    while (store_log_max(f->store) < f->options.log_file_bytes * 3 / 2) append_single(f, "B", true);
+    store_fixture_close(f);
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/commitlog/00000000000000000000"));
+    store_fixture_open(f);
+    int64_t first = store_fixture_min(f, "B", 0), end = store_fixture_max(f, "B", 0);
+    EXPECT(first > 0 && end > first);
+    EXPECT_EQ(append_single(f, "B", false), end);
+    EXPECT_EQ(store_fixture_min(f, "B", 0), first);
+    for (int64_t offset = first; offset <= end; offset++) expect_single(f, offset);
+    store_fixture_free(f);
+}
+
 TEST(batch_queue, single_messages_before_the_first_batch_move_over_when_all_is_made_again_from_the_log)
 {
     struct store_fixture *f = begin();
@@ -453,6 +468,19 @@ TEST(batch_queue, a_bit_of_any_byte_of_an_entry_costs_at_most_that_entry)
 }
 
 /* What a search meets first may be the damaged one. */
+TEST(batch_queue, a_wrong_count_in_the_last_entry_does_not_move_the_end_of_the_queue)
+{
+    enum { BATCHES = 5, COUNT_LOW_BYTE = 37 };
+    struct store_fixture *f = begin();
+    fill(f, BATCHES);
+    store_fixture_close(f);
+    sim_fs_flip(f->disk, "/store/batchconsumequeue/B/0/00000000000000000000",
+                (BATCHES - 1) * BATCH_ENTRY_BYTES + COUNT_LOW_BYTE, 4);
+    store_fixture_open(f);
+    EXPECT_EQ(store_fixture_max(f, "B", 0), first_of(BATCHES));
+    store_fixture_free(f);
+}
+
 TEST(batch_queue, offsets_are_found_beside_damaged_entries)
 {
     enum { COUNT = 200 };

@@ -99,6 +99,20 @@ TEST(receive, refuses_a_corrupt_record_and_keeps_those_before_it)
     }
 }
 
+TEST(receive, a_corrupt_body_at_the_end_of_a_queue_keeps_its_queue_offset)
+{
+    enum { BODY = 88 };
+    struct pair p = pair_open(STORE_FAILOVER);
+    pair_append(p.leader, "T", 0, 5);
+    int64_t last = store_last_record(p.leader->store);
+    pair_append(p.leader, "Other", 0, 5);
+    pair_flip(p.leader, last + BODY, 1);
+    store_confirm(p.replica->store, store_log_max(p.leader->store));
+    pair_copy(p, 50);
+    EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 5);
+    pair_free(p);
+}
+
 TEST(receive, copies_corruption_in_confirmed_history_and_never_serves_it)
 {
     enum { MAGIC = 5, BODY = 88, LAST_OF_FIRST_FILE = -1 };

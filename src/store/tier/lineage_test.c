@@ -535,6 +535,24 @@ TEST(tier_lineage, the_bucket_replaces_a_lost_local_copy_and_lost_queues)
     group_free(g);
 }
 
+TEST(tier_lineage, a_new_store_begins_its_own_lineage_beside_one_that_needs_another_key)
+{
+    static const char *const keys[] = {
+        "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f",
+        "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"};
+    struct tier_group *g = group_new(1, STORE_ALONE);
+    for (int i = 0; i < 2; i++) {
+        struct store_fixture *f = g->members[i];
+        EXPECT_OK(fs_put_file(sim_fs_disk(f->disk), "/etc/key", slice_text(keys[i])));
+        f->options.tier.key_file = "/etc/key";
+        store_fixture_open(f);
+        group_send(f, "T", 50, i + 1);
+        group_offload(g, f);
+        group_expect(f, "T", 0, 50, i + 1);
+    }
+    group_free(g);
+}
+
 TEST(tier_lineage, removed_keys_need_the_operators_consent)
 {
     struct tier_group *g = open_with_history(STORE_ALONE);

@@ -219,6 +219,33 @@ static bool is_set(void *flag)
     return *(bool *)flag;
 }
 
+static int requests;
+
+static const struct frame *count_and_refuse_retry_pull(const struct rpc_request *request)
+{
+    requests++;
+    return refuse_retry_pull(request);
+}
+
+TEST(mirror, a_retry_queue_that_may_not_be_pulled_is_polled_with_pauses)
+{
+    struct two two = two_with("", "");
+    flow_make_topic(two.east, "%RETRY%G", 1);
+    EXPECT_EQ(flow_code(two.east, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
+                        "{\"groupName\":\"G\"}", NULL),
+              RESPONSE_SUCCESS);
+    commit_offset(two.east, "G", "T", 0, 0);
+    send_numbered(two.east, "%RETRY%G", 0, "r", 0, 2);
+    scripted_reply = count_and_refuse_retry_pull;
+    start_mirror(&two, "");
+    mirror_await_caught_up(two.west);
+    requests = 0;
+    sim_run_for(two.world->sim, 2000);
+    scripted_reply = NULL;
+    EXPECT(requests > 0 && requests < 100);
+    world_free(two.world);
+}
+
 TEST(mirror, retries_that_may_not_be_pulled_are_copied_once_through_restarts)
 {
     struct two two = two_with("flushDiskType=SYNC_FLUSH", "");

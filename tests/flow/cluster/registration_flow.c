@@ -1,6 +1,8 @@
 /* A broker and its name servers, which here are played by the test. */
 #include "flow/flow.h"
 
+#include "broker/registration_body.h"
+#include "broker/state.h"
 #include "codec/body/body_register.h"
 #include "os/network.h"
 #include "rpc/rpc.h"
@@ -546,5 +548,31 @@ TEST(settings, a_broker_that_would_not_check_what_users_may_do_does_not_start)
     struct broker *open;
     EXPECT_OK(config_set(&f->config, SLICE("authorizationEnabled"), SLICE("true")));
     EXPECT_ERR(broker_new(&o, &open), ERR_CONFIG);
+    flow_stop(f);
+}
+
+static void measure_first_part(void *ctx)
+{
+    enum { PART_BYTES = 256 << 10, TOPICS = 1000 };
+    struct broker *b = ctx;
+    struct registration_cursor cursor = {0};
+    struct map names = MAP_EMPTY;
+    struct buf body = BUF_EMPTY;
+    char name[128];
+    for (int i = 0; i < TOPICS; i++) {
+        snprintf(name, sizeof name, "T%0100d", i);
+        topics_ensure(b->topics, slice_text(name), 1, PERM_READ | PERM_WRITE, false, 0);
+    }
+    registration_next_part(b, &cursor, &names);
+    registration_encode(b, &names, &body);
+    EXPECT(body.n > PART_BYTES * 3 / 4 && body.n <= PART_BYTES);
+    buf_done(&body);
+    map_done(&names);
+}
+
+TEST(registration, a_part_with_plain_names_is_nearly_full)
+{
+    struct flow *f = flow_start(NULL);
+    sim_call(f->loop, measure_first_part, f->broker);
     flow_stop(f);
 }

@@ -486,6 +486,20 @@ TEST(breaks, a_loss_needs_no_proof_and_outlasts_further_starts)
     }
 }
 
+TEST(breaks, a_topic_that_is_created_soon_after_a_crash_may_be_one_that_was_lost)
+{
+    for (int is_soon = 0; is_soon < 2; is_soon++) {
+        struct flow *f = flow_start((const char *[]){"serverChannelMaxIdleTimeSeconds=0", NULL});
+        struct consumer returning = {PUSH, "c", .next = 10, .consumed = 10};
+        flow_crash(f);
+        sim_run_for(f->sim, is_soon ? 1000 : 11L * 60000);
+        flow_make_topic(f, "T", 1);
+        send_some(f, 20, "", "new");
+        EXPECT_EQ(consume(f, &returning), is_soon ? 20 : 10);
+        flow_stop(f);
+    }
+}
+
 TEST(breaks, a_broadcaster_may_return_late)
 {
     for (int is_recreated = 0; is_recreated < 2; is_recreated++) {

@@ -902,3 +902,22 @@ TEST(pop, a_message_returns_if_its_acknowledgement_fails_just_as_its_pop_expires
     EXPECT_TEXT(again.messages[1].m.body, "0");
     flow_stop(f);
 }
+
+TEST(pop, retry_delay_level_replaces_only_the_usual_delay_of_a_push_consumer)
+{
+    static const struct {
+        int64_t asked_ms, expected_ms;
+    } changes[] = {{10000, 5000}, {7000, 7000}};
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        struct flow *f = start((const char *const[]){"retryDelayLevel=2", NULL}, 1);
+        flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+        send_some(f, 0, 0, 1);
+        struct popped p = pop_once(f);
+        EXPECT_EQ(pop_change(f, "G", &p.messages[0], changes[i].asked_ms), RESPONSE_SUCCESS);
+        sim_run_for(f->sim, changes[i].expected_ms - 100);
+        EXPECT_EQ(pop_once(f).count, 0);
+        sim_run_for(f->sim, 2500);
+        EXPECT_EQ(pop_once(f).count, 1);
+        flow_stop(f);
+    }
+}

@@ -1,5 +1,5 @@
 /* What tools ask of clients through the broker, and what they do to the offsets of groups. */
-#include "flow/flow.h"
+#include "flow/consuming/classes_kit.h"
 
 #include "codec/body/body_progress.h"
 #include "codec/handle/message_id.h"
@@ -245,6 +245,21 @@ TEST(relay, with_resets_on_the_side_of_clients_all_of_a_group_are_told_where_to_
 }
 
 /* A tool in C++ reads no objects as keys, and neither do its consumers. */
+TEST(relay, a_reset_on_the_side_of_clients_logs_how_many_messages_it_skips)
+{
+    static const char *const settings[] = {"useServerSideResetOffset=false", NULL};
+    struct flow *f = start(settings);
+    for (int i = 0; i < 6; i++) flow_send(f, "T", 0, "", "x");
+    commit(f, "G", 0, 4);
+    commit(f, "G", 1, 0);
+    struct caller *a = consume_as(f, "a");
+    classes_watch_log();
+    EXPECT_EQ(reset(f, -1, true, false, NULL), RESPONSE_SUCCESS);
+    classes_expect_log("offset.reset group=\"G\" topic=\"T\" queue=0 offset=6 skipped=2 repeated=0");
+    caller_close(a);
+    flow_stop(f);
+}
+
 TEST(relay, a_reset_by_a_tool_in_cpp_tells_clients_a_list)
 {
     static const char *const settings[] = {"useServerSideResetOffset=false", NULL};

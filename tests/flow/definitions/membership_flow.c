@@ -1,4 +1,5 @@
 /* How broker groups enter a cluster, catch up with it, and keep their copy of its definitions. */
+#include "codec/body/body_etcd.h"
 #include "flow/definitions/managed_kit.h"
 
 #include <stdio.h>
@@ -372,5 +373,20 @@ TEST(adoption, fails_without_etcd_and_leaves_the_group_as_it_was)
     EXPECT(strstr(m->remark, "etcd"));
     EXPECT_EQ(managed_report(m, A).mode, DEFINITIONS_MODE_ADOPTABLE);
     create_topic(m, A, "Local");
+    managed_free(m);
+}
+
+TEST(membership, a_replica_lists_the_members_of_etcd)
+{
+    struct managed *m = managed_new(1, 1, NULL);
+    struct arena arena = ARENA_EMPTY;
+    struct etcd_report report;
+    managed_do(m, A, REQUEST_GET_ETCD_MEMBERS, "", NULL);
+    EXPECT_OK(bean_decode(&etcd_report_bean, slice_text(m->body), &arena, "report", &report));
+    EXPECT_EQ(report.rows.count, 1);
+    EXPECT_TEXT(report.rows.items[0].id, "1");
+    EXPECT_TEXT(report.rows.items[0].address, MANAGED_ETCD_IP ":2379");
+    EXPECT_TEXT(report.rows.items[0].problem, "");
+    arena_done(&arena);
     managed_free(m);
 }

@@ -1,4 +1,5 @@
 /* Topics in a cluster that shares its definitions. */
+#include "codec/body/body_members.h"
 #include "flow/definitions/kinds_kit.h"
 
 #include <stdio.h>
@@ -673,4 +674,19 @@ TEST(shared_topics, a_clock_that_is_or_was_slow_keeps_no_older_message)
         EXPECT_EQ(count_messages(m, B, 0), 0);
         managed_free(m);
     }
+}
+
+TEST(shared_topics, a_topic_is_stranded_if_only_absent_groups_have_it)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    struct arena arena = ARENA_EMPTY;
+    struct stranded_definitions found;
+    kinds_put_topic(m, A, "Shared", 1, FOR_CLUSTER);
+    kinds_put_topic(m, B, "OnlyOnB", 1, "");
+    managed_do(m, A, REQUEST_GET_STRANDED_DEFINITIONS, "", "{\"brokerNames\":[\"broker-b\"]}");
+    EXPECT_OK(bean_decode(&stranded_definitions_bean, slice_text(m->body), &arena, "", &found));
+    EXPECT(found.topics.count == 1 && !found.has_more);
+    EXPECT_TEXT(found.topics.items[0], "OnlyOnB");
+    arena_done(&arena);
+    managed_free(m);
 }

@@ -311,6 +311,15 @@ TEST(removing, the_topics_of_a_dead_group_go_on_elsewhere_even_if_it_was_forgott
     }
 }
 
+TEST(removing, the_first_active_group_finishes_it_without_waiting_for_a_turn)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    EXPECT_EQ(retiring_remove(m, A, A, DRAIN_GIVE_UP_ALL), 0);
+    sim_run_for(m->sim, 900);
+    EXPECT(slice_starts(fake_etcd_get(m->etcd, RECORD_OF_A), SLICE("{\"removed\"")));
+    managed_free(m);
+}
+
 TEST(removing, it_is_finished_wherever_the_other_leader_is_killed)
 {
     for (int ms = 0; ms < 12; ms += 2) {

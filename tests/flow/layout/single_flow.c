@@ -3,6 +3,7 @@
 #include "flow/layout/layout_kit.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define FIFO "+message.type=FIFO"
 
@@ -97,6 +98,22 @@ TEST(layout, the_pause_stops_only_sends_without_a_version_and_survives_a_restart
     sim_run_for(f->sim, 10);
     EXPECT_EQ(send_under(f, 0, 1), 0);
     EXPECT_EQ(send_under(f, 0, 6), PAUSED);
+    flow_stop(f);
+}
+
+TEST(layout, the_end_of_a_pause_is_also_saved_as_the_time_that_older_releases_read)
+{
+    static const char key[] = "\"pauseUntil\":";
+    struct flow *f = start_with_topic(NULL);
+    EXPECT_EQ(send_under(f, 0, 0), 0);
+    resize_with_refusal(f, "{'pauseMillis':9000,'queues':{'a':6}}");
+    sim_run_for(f->sim, 2000);
+    char *saved = must_dup(sim_fs_peek(f->disk, "/store/config/topicLayouts.json"));
+    EXPECT(strstr(saved, key));
+    int64_t until_ms = strtoll(strstr(saved, key) + strlen(key), NULL, 10);
+    int64_t left_ms = until_ms - tasks_wall_ms(rpc_tasks(f->loop));
+    EXPECT(left_ms > 5000 && left_ms <= 7000);
+    free(saved);
     flow_stop(f);
 }
 

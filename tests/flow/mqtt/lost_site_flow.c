@@ -163,6 +163,24 @@ TEST(lost_site, moved_timers_come_back_although_the_sender_has_failed_over)
     expect_timers_and_free(m, A, 3, "timer");
 }
 
+TEST(lost_site, the_sender_holds_its_log_until_the_receiver_has_backed_up_the_moved_timers)
+{
+    static const char *const settings[] = {BACKUP_SETTINGS, TIER_SETTINGS,
+                                           "serverChannelMaxIdleTimeSeconds=0", NULL};
+    struct managed *m = start_with(1, settings);
+    struct flow *f = managed_flow(m, A);
+    move_timers(m, 3, "timer");
+    tiered_fill(f);
+    sim_run_for(m->sim, DELAY_MS + OVERDUE_MS); /* Until then the timers hold the log. */
+    struct slice hold = SLICE("a message that another group's backup lacks");
+    EXPECT(slice_starts(pair_status(f).held_by, hold));
+    is_b_failing = false;
+    sim_run_for(m->sim, OVERDUE_MS);
+    EXPECT(!slice_starts(pair_status(f).held_by, hold));
+    managed_free(m);
+    free_bucket();
+}
+
 TEST(lost_site, moved_timers_of_20_mb_come_back)
 {
     enum { BYTES = 250000, COUNT = 80 };

@@ -388,6 +388,29 @@ static void restart_after_run_ahead(int64_t ahead_ms, void (*restart)(struct flo
     flow_stop(f);
 }
 
+static size_t pop_in_order(struct flow *f)
+{
+    struct pop_header h = pop_fields(f);
+    h.order = true;
+    header_set(&h, pop, order);
+    return pop_with(f, &h).count;
+}
+
+TEST(clock, an_ordered_pop_of_a_run_that_was_ahead_counts_from_the_restart_once)
+{
+    struct flow *f = start();
+    sim_process_set_clock(f->process, 8 * HOUR_MS);
+    send_to(f, "T", "");
+    EXPECT_EQ(pop_in_order(f), 1);
+    flow_restart(f);
+    flow_restart(f);
+    sim_run_for(f->sim, 50000);
+    EXPECT_EQ(pop_in_order(f), 0);
+    sim_run_for(f->sim, 15000);
+    EXPECT_EQ(pop_in_order(f), 1);
+    flow_stop(f);
+}
+
 TEST(clock, pops_and_delay_levels_of_a_run_that_was_ahead_count_from_the_restart)
 {
     restart_after_run_ahead(8 * HOUR_MS, flow_restart);

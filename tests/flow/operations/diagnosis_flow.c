@@ -169,6 +169,15 @@ static void expect_causes(const struct scene *scene, const char *names)
     buf_done(&found);
 }
 
+static bool has_finding(const struct scene *scene, const char *text)
+{
+    for (size_t i = 0; i < scene->why.causes.count; i++) {
+        struct slice finding = scene->why.causes.items[i].finding;
+        if (memmem(finding.p, finding.n, text, strlen(text))) return true;
+    }
+    return false;
+}
+
 static void set_key(struct scene *scene, const char *pair)
 {
     expect_code(scene->flow->caller, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, pair, 0);
@@ -1260,5 +1269,69 @@ TEST(diagnosis, an_orderly_listener_that_hangs_comes_before_its_low_rate)
     cache->ordered = 1;
     expect_group(&scene, "orderly, so this blocks a backlog");
     expect_causes(&scene, "slow_message consumers_too_slow");
+    end(&scene);
+}
+
+TEST(diagnosis, a_filter_without_matches_is_a_warning_only_after_the_group_has_passed_messages)
+{
+    struct scene scene;
+    begin(&scene, 1, 3);
+    struct consumer *one = join_to(&scene, "c1", "T", "green");
+    expect_group(&scene, "");
+    EXPECT(has_finding(&scene, "matches none of 3 recent messages"));
+    EXPECT(!has_finding(&scene, "The group has got no message"));
+    take_queue(&scene, one, 0);
+    expect_group(&scene, "");
+    EXPECT(has_finding(&scene, "The group has got no message"));
+    end(&scene);
+}
+
+TEST(diagnosis, a_consumer_is_stuck_only_while_it_has_the_oldest_message)
+{
+    struct scene scene;
+    begin(&scene, 2, 3);
+    struct client_queue_state *cache = take_queue(&scene, join(&scene, "c1"), 0);
+    struct consumer *other = join(&scene, "c2");
+    take_queue(&scene, other, 1);
+    commit(other, 1, 3);
+    sim_run_for(scene.flow->sim, 16000);
+    expect_group(&scene, "");
+    EXPECT(!has_finding(&scene, "c1 has not finished"));
+    cache->ordered = 1;
+    sim_run_for(scene.flow->sim, 5000);
+    expect_group(&scene, "");
+    EXPECT(has_finding(&scene, "c1 has not finished"));
+    end(&scene);
+}
+
+TEST(diagnosis, the_metric_of_a_cause_sums_up_the_subscription_classes)
+{
+    struct scene scene;
+    begin(&scene, 1, 4);
+    set_key(&scene, "subscriptionConsistency=isolate");
+    struct consumer *red = join_to(&scene, "c1", "T", "red");
+    struct consumer *blue = join_to(&scene, "c2", "T", "blue");
+    take_queue(&scene, red, 0);
+    take_queue(&scene, blue, 0);
+    take_queue(&scene, join_to(&scene, "c3", "T", "green"), 0);
+    flow_send(scene.flow, "T", 0, "TAGS=blue", "x");
+    leave(&scene, red);
+    leave(&scene, blue);
+    EXPECT_EQ(scrape_cause(&scene, "class_without_members"), 2);
+    end(&scene);
+}
+
+TEST(diagnosis, a_consumer_that_has_moved_is_no_duplicate_beside_another_consumer)
+{
+    struct scene scene;
+    begin(&scene, 2, 0);
+    take_queue(&scene, join(&scene, "c1"), 0);
+    for (int i = 0; i < 2; i++) {
+        struct consumer *connection = join(&scene, "c2");
+        set_property(connection, "PROP_CONSUMER_START_TIMESTAMP", "1700000000000");
+        take_queue(&scene, connection, 1);
+    }
+    expect_group(&scene, "");
+    expect_causes(&scene, "");
     end(&scene);
 }

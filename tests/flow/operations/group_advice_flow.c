@@ -117,6 +117,16 @@ TEST(group_advice, raises_a_quota)
     team_stop(t);
 }
 
+TEST(group_advice, promises_only_the_expired_messages_that_the_group_has_not_consumed)
+{
+    struct team *t = start(NULL);
+    kit_commit(t, 0, 3);
+    inspect_run(t, "topic update T --reserve-bytes 1 --yes");
+    sim_run_for(t->world->sim, 71000);
+    team_admin(t, "why group G", ADMIN_FINE, "brings back 4 of them");
+    team_stop(t);
+}
+
 TEST(group_advice, brings_back_expired_messages)
 {
     struct team *t = start(NULL);

@@ -59,6 +59,23 @@ TEST(outcome_limits, a_skip_beyond_the_record_is_possible_and_not_denied)
     team_stop(t);
 }
 
+static void skip_first_and_third(void *broker)
+{
+    struct group_queue queue = {SLICE("G"), SLICE("T")};
+    skips_note_message(broker, &queue, 0);
+    skips_note_message(broker, &queue, 2);
+    EXPECT_EQ(skips_find(broker, &queue, 0), SKIP_CERTAIN);
+    EXPECT_EQ(skips_find(broker, &queue, 1), SKIP_NONE);
+    EXPECT_EQ(skips_find(broker, &queue, 2), SKIP_CERTAIN);
+}
+
+TEST(outcome_limits, a_message_between_two_exactly_known_skips_was_not_skipped)
+{
+    struct team *t = team_start(1, 1, NULL);
+    sim_call(t->world->brokers[0].loop, skip_first_and_third, t->world->brokers[0].broker);
+    team_stop(t);
+}
+
 TEST(outcome_limits, a_topic_that_grpc_consumers_no_longer_subscribe_to_is_left_out)
 {
     struct team *t = team_start(1, 1, NULL);

@@ -413,3 +413,21 @@ TEST(summary, each_offset_counts_once_when_the_offset_table_grows_meanwhile)
     }
     flow_stop(flow);
 }
+
+TEST(summary, the_history_of_a_user_has_the_lag_of_its_groups)
+{
+    struct flow *flow = access_start(keeps_connections);
+    const char *offset = "consumerGroup=G&topic=mine&queueId=0&commitOffset=1";
+    struct traffic traffic;
+    for (int i = 0; i < 6; i++)
+        access_send(flow, "writer", "mine", "");
+    EXPECT_EQ(access_ask(flow, "reader", REQUEST_UPDATE_CONSUMER_OFFSET, NULL, "%s", offset)->code,
+              RESPONSE_SUCCESS);
+    access_add_entry(flow, "reader", "Allow", "Group:G", "Get");
+    sim_run_for(flow->sim, 3 * PERIOD_MS);
+    ask_as(flow, "reader", REQUEST_GET_TRAFFIC, "history=true&skylarkVisibleOnly=true",
+           &traffic_bean, &traffic);
+    EXPECT(traffic.history.count);
+    EXPECT_EQ(traffic.history.items[traffic.history.count - 1].lag, 5);
+    flow_stop(flow);
+}

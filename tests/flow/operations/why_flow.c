@@ -156,6 +156,18 @@ static void subscribe_by_sql(struct flow *f, const char *expression)
     buf_done(&body);
 }
 
+TEST(why, a_short_expression_is_quoted_whole)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    flow_send(f, "T", 0, "price=5;UNIQ_KEY=U", "x");
+    subscribe_by_sql(f, "price > 10");
+    commit(f, 1);
+    sim_run_for(f->sim, 1000);
+    message(f, "G", "U", "the group subscribes to \"price > 10\"");
+    flow_stop(f);
+}
+
 TEST(why, the_clause_of_an_expression_that_left_a_message_out_is_named_and_all_are_told)
 {
     struct flow *f = flow_start(NULL);

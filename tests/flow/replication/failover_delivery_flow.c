@@ -189,6 +189,23 @@ TEST(failover_delivery, delayed_messages_wait_for_the_write_gate)
 }
 
 /* The clock goes back, so that a new message is due in the slot that is being delivered. */
+TEST(failover_delivery, a_timer_message_does_not_come_again_while_the_clock_repeats_its_time)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    send_timed(f, 30, "c");
+    send_timed(f, 7, "a");
+    sim_run_for(f->sim, 10000);
+    sim_process_set_clock(f->process, -10000);
+    send_timed(f, 1, "b");
+    sim_run_for(f->sim, 5000);
+    EXPECT_BODIES(f, "ab");
+    replicas_fail_over(replicas);
+    sim_run_for(f->sim, 40000);
+    EXPECT_BODIES(f, "abc");
+    replicas_stop(replicas);
+}
+
 TEST(failover_delivery, a_timer_message_is_not_cleared_with_a_slot_that_was_taken_before_it_came)
 {
     struct replicas *replicas = start(NULL);

@@ -720,3 +720,17 @@ TEST(failover_state, no_request_writes_or_deletes_the_state_topic)
     EXPECT(has_topic(f, "T"));
     replicas_stop(replicas);
 }
+
+TEST(failover_state, a_new_leader_does_not_write_a_table_again_that_its_file_has)
+{
+    struct replicas *replicas = start(NULL);
+    struct sim_fs *disk = replicas->follower_disk;
+    struct file_info before, after;
+    sim_run_for(replicas->flow->sim, 20000);
+    EXPECT_OK(fs_info(sim_fs_disk(disk), "/store/config/subscriptionGroup.json", &before));
+    sim_fs_set_time(disk, before.modified_ms + 60000);
+    replicas_fail_over(replicas);
+    EXPECT_OK(fs_info(sim_fs_disk(disk), "/store/config/subscriptionGroup.json", &after));
+    EXPECT_EQ(after.modified_ms, before.modified_ms);
+    replicas_stop(replicas);
+}

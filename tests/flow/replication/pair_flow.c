@@ -446,6 +446,26 @@ TEST(pair, a_master_that_has_crashed_gets_the_offsets_that_were_committed_on_its
     pair_free(w);
 }
 
+static const struct frame *know_no_changes(const struct rpc_request *request)
+{
+    static struct frame unknown = {.code = RESPONSE_REQUEST_CODE_NOT_SUPPORTED};
+    return request->code == REQUEST_GET_SLAVE_CHANGES ? &unknown : NULL;
+}
+
+TEST(pair, a_master_that_sends_only_whole_tables_also_gets_the_offsets_of_its_slave)
+{
+    scripted_reply = know_no_changes;
+    struct pair_world *w = start_consumed_pair();
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    pair_stop(&w->nodes[0]);
+    pair_commit(&w->nodes[1], "T", 4);
+    pair_start(w, 0, "");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    expect_offset_on_both(w, 4);
+    scripted_reply = NULL;
+    pair_free(w);
+}
+
 TEST(pair, offsets_for_the_master_survive_a_restart_of_the_slave)
 {
     struct pair_world *w = start_consumed_pair();
@@ -711,6 +731,24 @@ TEST(pair, a_slave_keeps_its_tables_if_the_master_sends_empty_ones)
         EXPECT_EQ(pair_status(slave).problem.n, 0);
     }
     EXPECT_TEXT(pair_bodies(slave, "T"), "kept");
+    pair_free(w);
+}
+
+static const struct frame *fail_to_list_quotas(const struct rpc_request *request)
+{
+    static struct frame failure = {.code = RESPONSE_SYSTEM_ERROR};
+    return request->code == REQUEST_GET_QUOTAS ? &failure : NULL;
+}
+
+TEST(pair, a_slave_copies_the_other_tables_while_an_optional_one_fails)
+{
+    struct pair_world *w = start_pair(AS_SYNC_MASTER, AS_SLAVE);
+    scripted_reply = fail_to_list_quotas;
+    flow_make_topic(&w->nodes[0], "Later", 1);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    scripted_reply = NULL;
+    EXPECT(pair_has_topic(&w->nodes[1], "Later"));
+    EXPECT_TEXT(pair_status(&w->nodes[1]).problem, "");
     pair_free(w);
 }
 

@@ -382,6 +382,19 @@ TEST(access, a_test_names_the_entry_that_decides)
     flow_stop(f);
 }
 
+TEST(access, a_test_of_an_mqtt_topic_takes_only_the_actions_pub_and_sub)
+{
+    struct flow *f = access_start(NULL);
+    const char *question = "subject=User:reader&resource=Topic:mine&mqttTopic=mine/1&action=%s";
+    struct slice body = access_ask(f, "root", REQUEST_TEST_ACL, "", question, "Sub")->body;
+    EXPECT(access_contains(body, "\"allowed\":true"));
+    body = access_ask(f, "root", REQUEST_TEST_ACL, "", question, "Pub")->body;
+    EXPECT(access_contains(body, "\"allowed\":false"));
+    EXPECT_EQ(access_ask(f, "root", REQUEST_TEST_ACL, "", question, "Get")->code,
+              RESPONSE_INVALID_PARAMETER);
+    flow_stop(f);
+}
+
 TEST(access, why_names_the_entry_that_decides_for_a_user)
 {
     struct flow *f = access_start(NULL);
@@ -420,5 +433,20 @@ TEST(access, a_closed_connection_and_a_deleted_topic_leave_their_users_counts)
     EXPECT_EQ(access_ask(f, "root", REQUEST_DELETE_TOPIC_IN_BROKER, "", "topic=own0")->code, 0);
     sim_run_for(f->sim, 1000);
     EXPECT_EQ(creators_count(f->broker, CREATED_TOPIC, SLICE("writer")), 1);
+    flow_stop(f);
+}
+
+static void change_type_of_created_topic(void *broker)
+{
+    creators_set(broker, CREATED_FOR_GROUP, SLICE("mine"), SLICE("writer"));
+    creators_set(broker, CREATED_TOPIC, SLICE("mine"), SLICE("writer"));
+    EXPECT_EQ(creators_count(broker, CREATED_TOPIC, SLICE("writer")), 1);
+    EXPECT_EQ(creators_count(broker, CREATED_FOR_GROUP, SLICE("writer")), 0);
+}
+
+TEST(access, a_topic_counts_for_its_creator_under_the_newest_type)
+{
+    struct flow *f = access_start(NULL);
+    sim_call(f->loop, change_type_of_created_topic, f->broker);
     flow_stop(f);
 }

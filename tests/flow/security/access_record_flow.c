@@ -1,6 +1,7 @@
 /* access_record_flow.c: requests that reach a record by its offset are judged by its real topic. */
 #include "flow/security/access_kit.h"
 
+#include "broker/state.h"
 #include "codec/body/body_classes.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
@@ -125,6 +126,44 @@ TEST(access_record, the_pop_retries_of_a_subscription_class_belong_to_its_group)
     EXPECT_EQ(send_back(f, access_send(f, "root", topic, "")), 0);
     snprintf(topic, sizeof topic, "%%RETRY%%%.*s_theirs", SLICE_ARG(stored_as));
     EXPECT_EQ(send_back(f, access_send(f, "root", topic, "")), REFUSED);
+    caller_close(second);
+    flow_stop(f);
+}
+
+struct stored_retry {
+    struct flow *flow;
+    char topic[256];
+    struct appended at;
+};
+
+/* Clients cannot send to a topic with a '+'. */
+static void store_retry(void *ctx)
+{
+    struct stored_retry *retry = ctx;
+    struct message m = {.topic = slice_text(retry->topic), .body = SLICE("x")};
+    EXPECT_OK(
+        store_append(retry->flow->broker->store, &m, 1, STORE_WAIT_WRITE, NULL, NULL, &retry->at));
+}
+
+TEST(access_record, pop_retries_of_a_class_with_a_plus_in_their_name_belong_to_its_group)
+{
+    struct flow *f = access_start((const char *const[]){"subscriptionConsistency=isolate", NULL});
+    struct caller *second = flow_caller(f);
+    struct class_list list;
+    subscribe(f->caller, "a");
+    subscribe(second, "b");
+    struct slice body =
+        access_ask(f, "root", REQUEST_GET_SUBSCRIPTION_CLASSES, "", "consumerGroup=G")->body;
+    EXPECT_OK(bean_decode(&class_list_bean, body, &f->arena, "classes", &list));
+    struct slice stored_as = list.classes.items[list.classes.items[0].stored_as.n == 1].stored_as;
+    for (int is_mine = 0; is_mine < 2; is_mine++) {
+        struct stored_retry retry = {f};
+        snprintf(retry.topic, sizeof retry.topic, "%%RETRY%%%.*s+%s", SLICE_ARG(stored_as),
+                 is_mine ? "mine" : "theirs");
+        sim_call(f->loop, store_retry, &retry);
+        sim_run_for(f->sim, 1000);
+        EXPECT_EQ(send_back(f, retry.at.log_offset), is_mine ? 0 : REFUSED);
+    }
     caller_close(second);
     flow_stop(f);
 }

@@ -1,6 +1,7 @@
 /* batch_flow.c - topics with queue.type=BatchCQ, over the wire. */
 #include "flow/flow.h"
 
+#include "codec/stored/excerpt.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 
@@ -397,5 +398,25 @@ TEST(batch, a_message_that_looks_like_the_one_before_it_is_judged_for_itself)
     EXPECT_EQ(send_behind_a_good_one(f, "UNIQ_KEY=987654321;TAGS=B", "b"), RESPONSE_SUCCESS);
     EXPECT_EQ(flow_pull(f, "B", 0, 0, "A").count, 3);
     EXPECT_EQ(flow_pull(f, "B", 0, 0, "B").count, 1);
+    flow_stop(f);
+}
+
+TEST(batch_queue, browsing_backward_shows_each_batch_once)
+{
+    struct flow *f = flow_start(NULL);
+    make_topic(f);
+    send_batch(f, REQUEST_SEND_BATCH_MESSAGE, 0, 3, "UNIQ_KEY=FIRST");
+    send_batch(f, REQUEST_SEND_BATCH_MESSAGE, 3, 4, "UNIQ_KEY=SECOND");
+    struct browse_header h = {.topic = SLICE("B"), .end = 7, .max_num = 9, .backward = true};
+    header_set(&h, browse, backward);
+    header_set(&h, browse, queue_id);
+    struct answer *reply = caller_call(f->caller, REQUEST_BROWSE_MESSAGES, &browse_kind, &h, SLICE(""));
+    struct slice rest = reply->frame.body;
+    struct message m;
+    int64_t body_bytes;
+    EXPECT(excerpt_next(&rest, &m, &body_bytes) && m.queue_offset == 3);
+    EXPECT(excerpt_next(&rest, &m, &body_bytes) && m.queue_offset == 0);
+    EXPECT_EQ(rest.n, 0);
+    answer_free(reply);
     flow_stop(f);
 }

@@ -692,3 +692,19 @@ TEST(topic_restore, refuses_a_second_restore_at_the_same_time)
     restore_with(t, "\"step\":1", ask_for_another, ADMIN_FINE);
     stop(t);
 }
+
+TEST(topic_restore, does_not_delay_a_message_again_that_was_delivered_after_the_point)
+{
+    struct team *t = start(1, false);
+    send_range(t, 0, "T", 0, 1, "");
+    sim_run_for(t->world->sim, POINT_MS);
+    bucket.is_down = true;
+    send_range(t, 0, "T", 1, 2, "DELAY\0011");
+    sim_run_for(t->world->sim, 1200);
+    team_admin(t, "topic delete T --yes", ADMIN_FINE, "");
+    bucket.is_down = false;
+    team_admin(t, "topic restore T --json", ADMIN_FINE, "\"messages\":2,\"waiting\":0");
+    sim_run_for(t->world->sim, 5000);
+    expect_range(t, 0, "T", 0, 2);
+    stop(t);
+}

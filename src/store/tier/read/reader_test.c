@@ -536,3 +536,16 @@ TEST(tier_read, log_files_go_although_a_topic_was_recreated_after_a_failed_sync)
     expect_messages(f, 0, 0, 2);
     free_store(f);
 }
+
+TEST(tier_read, a_read_says_how_far_its_last_record_is_behind_the_end_of_the_log)
+{
+    struct store_fixture *f = open_store(MIB, SMALL_CACHE_BYTES);
+    struct read_request request = request_at(0, 0);
+    struct read_result result;
+    fill(f, 1, 10, 100);
+    tier_fixture_read(f, &request, &result);
+    EXPECT_EQ(result.messages, 10);
+    EXPECT_EQ(result.behind_bytes, store_log_max(f->store) - (int64_t)result.bytes);
+    read_result_release(&result);
+    free_store(f);
+}
