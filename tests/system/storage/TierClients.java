@@ -20,6 +20,7 @@ import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.MessageClientExt;
+import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.remoting.RPCHook;
 
 /**
@@ -89,10 +90,13 @@ public class TierClients {
 
     private static void pullFromTime(long middleMs) throws Exception {
         var consumer = TestClients.patient(new DefaultLitePullConsumer("pull", hook));
-        consumer.start();
-        var queue = consumer.fetchMessageQueues(TOPIC).iterator().next();
+        var queue = new MessageQueue(TOPIC, "broker-a", 0);
         consumer.assign(List.of(queue));
+        // A seek interrupts a running pull, which closes the connection and can lose the seek.
+        consumer.pause(List.of(queue));
+        consumer.start();
         consumer.seek(queue, consumer.offsetForTimestamp(queue, middleMs));
+        consumer.resume(List.of(queue));
         List<String> keys = new ArrayList<>();
         await("pull", () -> {
             consumer.poll(100).forEach(message -> keys.add(message.getKeys()));
