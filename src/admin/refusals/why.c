@@ -400,7 +400,8 @@ static void on_surveyed(struct refusal_survey *survey)
         if (certainty == MISSES_CLIENT && !gets_messages(reasons)) suspect_sdk(survey, why);
         if (why_accepts_sends(why) && (survey->grpc_producers || !gets_messages(reasons)))
             name_unspecified_type(survey, why);
-        if (!gets_messages(reasons)) name_similar_topics(survey->admin, why);
+        if (!gets_messages(reasons) || why_find_fact(why, "consumerGroups"))
+            name_similar_topics(survey->admin, why);
         if (unread.n) add_unread(survey->admin, unread, certainty, why);
     }
     note_single_broker(survey, reasons);
@@ -427,7 +428,8 @@ static void on_similar_topics(void *ctx, err_t e, struct slice body)
     if (similar) {
         cause->finding = refusal_printf(admin,
                                         "%.*s; a client looks up the missing topic %.*s, which "
-                                        "differs only in namespace or spelling from %.*s",
+                                        "differs only in namespace or spelling from %.*s. No "
+                                        "server knows whether that client is of this group",
                                         SLICE_ARG(cause->finding), SLICE_ARG(lookup->header.topic),
                                         SLICE_ARG(similar->value));
         if (slice_eq(cause->name, SLICE("group_unknown")))

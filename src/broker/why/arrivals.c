@@ -4,6 +4,7 @@
 #include "base/shell_word.h"
 #include "broker/accounts/access.h"
 #include "broker/intake/awaited_replies.h"
+#include "broker/why/diagnosis.h"
 #include "broker/why/refusals.h"
 #include "broker/why/send_remarks.h"
 
@@ -53,7 +54,7 @@ static bool is_similar(struct slice one, struct slice other)
            edit_distance(one, other) <= edits;
 }
 
-/* The tools make a finding of this fact, unless another broker gets the topic's messages. */
+/* The tools make a finding of this fact, unless the topic gets messages and has consumers. */
 static void name_similar(struct broker *b, const struct call *call, struct slice name,
                          struct answer_text *answer)
 {
@@ -173,10 +174,10 @@ void arrivals_explain(struct broker *b, const struct call *call, struct slice na
     const char *silence = describe_silence(b, name);
     const char *groups = name_producers(b, call, answer);
     if (groups) note_shared_instance(b, answer);
-    if (silence) {
-        answer_fact(answer, "noSendsFor", "%s", silence);
+    if (silence) answer_fact(answer, "noSendsFor", "%s", silence);
+    /* A remoting producer creates the topic that it misspells, and nobody consumes that one. */
+    if (silence || !subscription_may_have_other(b, name, SLICE(""), SLICE("")))
         name_similar(b, call, name, answer);
-    }
     if (!silence || !strcmp(silence, BRIEF_SILENCE)) {
         answer_say(answer, "a valid message would be accepted, messages %s, and %s",
                    silence ? "have arrived in the last minute" : "are arriving",

@@ -229,6 +229,20 @@ TEST(findings, why_has_the_command_on_its_own_line_and_facts_and_hints_only_on_r
     team_stop(t);
 }
 
+TEST(findings, why_send_names_the_similar_topic_while_a_misspelled_one_gets_messages)
+{
+    struct team *t = team_start(1, 1, NULL);
+    inspect_run(t, "topic create Greetings");
+    inspect_run(t, "topic create Greeting");
+    inspect_run(t, "message send Greeting hello");
+    show(t, "why send Greeting", ADMIN_FINE, "namespace: Greetings");
+    inspect_run(t, "group create G");
+    inspect_run(t, "group reset-offset G Greeting --to beginning --yes");
+    team_admin(t, "why send Greeting", ADMIN_FINE, "messages are arriving");
+    advice_expect_gone(t, "Greetings");
+    team_stop(t);
+}
+
 TEST(findings, why_send_explains_the_misspelled_topic_of_the_readme_in_under_80_words)
 {
     struct team *t = team_start(1, 1, NULL);
