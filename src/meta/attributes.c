@@ -188,6 +188,10 @@ static err_t refuse_unknown(enum attributes_of of, struct slice key)
 {
     const char *nearest = attribute_nearest(of, key);
     if (nearest) return err_new(ERR_REFUSED, "unsupported key: %.*s; did you mean %s?", SLICE_ARG(key), nearest);
+    bool of_topic = of == ATTRIBUTES_OF_TOPIC;
+    if (attribute_row_find(of_topic ? ATTRIBUTES_OF_GROUP : ATTRIBUTES_OF_TOPIC, key))
+        return err_new(ERR_REFUSED, "unsupported key: %.*s; it is an attribute of %s", SLICE_ARG(key),
+                       of_topic ? "consumer groups" : "topics");
     return err_new(ERR_REFUSED, "unsupported key: %.*s", SLICE_ARG(key));
 }
 

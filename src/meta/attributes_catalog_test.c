@@ -69,7 +69,10 @@ TEST(attributes_catalog, an_unknown_key_gets_the_nearest_one_that_a_user_can_set
          "unsupported key: reserve.byte; did you mean reserve.bytes?"},
         {ATTRIBUTES_OF_GROUP, "reserve.time",
          "unsupported key: reserve.time; did you mean dlq.reserve.time?"},
-        {ATTRIBUTES_OF_GROUP, "dedup.window", "unsupported key: dedup.window"},
+        {ATTRIBUTES_OF_GROUP, "dedup.window",
+         "unsupported key: dedup.window; it is an attribute of topics"},
+        {ATTRIBUTES_OF_TOPIC, "subscription.consistency",
+         "unsupported key: subscription.consistency; it is an attribute of consumer groups"},
         {ATTRIBUTES_OF_TOPIC, "restorin", "unsupported key: restorin"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)

@@ -95,7 +95,7 @@ TEST(groups, attributes_are_edited_by_the_rules_of_the_original)
         {"+lite.sub.model", "Both", "value is not in set: [Shared, Exclusive]"},
         {"+lite.sub.reset.offset.exclusive", "maybe", "boolean attribute format is wrong."},
         {"+lite.sub.reset.offset.exclusive", "TRUE", NULL},
-        {"+message.type", "LITE", "unsupported key: message.type"},
+        {"+message.type", "LITE", "unsupported key: message.type; it is an attribute of topics"},
         {"lite.bind.topic", "P", NULL},
         {"lite.bind.topic", "Q", "wrong format key: lite.bind.topic"},
         {"-lite.sub.client.quota", "", NULL},

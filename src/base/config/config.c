@@ -191,8 +191,21 @@ const char *config_nearest(struct slice key, enum config_owner owner)
     return nearest.name;
 }
 
+static const struct {
+    const char *name, *owners;
+} attributes[] = {
+#define OWNERS_TOPIC "topics"
+#define OWNERS_GROUP "consumer groups"
+#define ATTRIBUTE(owner, name, ...) {name, OWNERS_##owner},
+#include "catalog/attributes.def"
+#undef ATTRIBUTE
+};
+
 static err_t unknown(struct slice key, enum config_owner owner)
 {
+    for (size_t i = 0; i < sizeof attributes / sizeof *attributes; i++)
+        if (slice_eq(key, slice_text(attributes[i].name)))
+            return err_new(ERR_CONFIG, "unknown key %s; it is an attribute of %s", attributes[i].name, attributes[i].owners);
     struct slice secret_key = secret_key_at_start(key);
     if (secret_key.p && secret_key.n < key.n)
         return err_new(ERR_CONFIG, "unknown key %.*s...; did you mean %.*s=VALUE?",

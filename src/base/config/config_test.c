@@ -128,6 +128,7 @@ TEST(config, mistakes_are_told_with_file_line_and_what_was_meant)
 {
     expect_error("a=b\n", "x.conf, line 1: unknown key a");
     expect_error("\nbrokerNmae=b\n", "x.conf, line 2: unknown key brokerNmae; did you mean brokerName?");
+    expect_error("dedup.window=10\n", "x.conf, line 1: unknown key dedup.window; it is an attribute of topics");
     expect_error("listenport=1\n", "x.conf, line 1: unknown key listenport; did you mean listenPort?");
     expect_error("listenPort=70000\n", "x.conf, line 1: listenPort must be between 0 and 65535, not 70000");
     expect_error("listenPort=abc\n", "x.conf, line 1: listenPort must be a number, not \"abc\"");
