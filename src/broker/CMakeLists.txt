@@ -486,7 +486,9 @@ room(broker
     members/tally_test.c
     members/view_test.c
     metrics/collect_test.c
+    mirrors/mirror_test.c
     mirrors/progress_test.c
+    mirrors/runs_test.c
     mirrors/spec_test.c
     mirrors/survey_pending_test.c
     order/group_starts_test.c
@@ -499,8 +501,10 @@ room(broker
     rules/spec_test.c
     stats/latency_test.c
     stats/stats_test.c
+    topic_restore/source_test.c
     transaction/halves_test.c
     transaction/selection_test.c
+    webhooks/hook_test.c
   USES backup event mqtt http_target cluster_client account_sync refusals os codec allocate rpc meta filter auth store timer replication definitions
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)

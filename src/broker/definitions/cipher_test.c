@@ -2,6 +2,8 @@
 
 #include "kit/test.h"
 
+#include <string.h>
+
 static const struct cipher_key key = {{1}, "one"}, other_key = {{2}, "two"};
 
 static bool opens(const struct cipher_key *with, const char *context, const struct buf *text,
@@ -46,4 +48,16 @@ TEST(cipher, two_passwords_share_no_nonce_and_show_no_length)
     EXPECT(memcmp(one.p, two.p, strlen("{'key':'one','sealed':'0123456789abcdef")) != 0);
     buf_done(&one);
     buf_done(&two);
+}
+
+TEST(cipher, a_large_spec_is_compressed_and_still_opens)
+{
+    enum { PLAIN_BYTES = 200 << 10 };
+    struct buf plain = BUF_EMPTY, text = BUF_EMPTY;
+    memset(buf_take(&plain, PLAIN_BYTES), 'x', PLAIN_BYTES);
+    cipher_seal(&key, SLICE("account/a"), buf_slice(&plain), &text);
+    EXPECT(text.n < 1024);
+    EXPECT(opens(&key, "account/a", &text, buf_slice(&plain)));
+    buf_done(&plain);
+    buf_done(&text);
 }

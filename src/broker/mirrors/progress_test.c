@@ -156,3 +156,50 @@ TEST(mirror_progress, a_rewind_that_began_in_a_hole_is_left_to_the_check_of_the_
     EXPECT_EQ(next_after("0123_12345"), 4);
     EXPECT_EQ(next_after("0123_12012"), 3);
 }
+
+TEST(mirror_progress, counts_copies_loops_and_gaps_apart)
+{
+    static const struct passage passages[] = {
+        {PASSAGE_COPY, .source = 0, .count = 1},
+        {PASSAGE_ECHO, .source = 1, .count = 2, .target = 1},
+        {PASSAGE_LOOP, .source = 3, .count = 4},
+        {PASSAGE_LOST, .source = 7, .count = 8, .gaps = 8},
+    };
+    struct progress progress = {.queues = MAP_EMPTY};
+    struct position *position = progress_get(&progress, SLICE("T"), 0, SLICE("a"));
+    for (size_t i = 0; i < sizeof passages / sizeof *passages; i++)
+        position_pass(position, &passages[i]);
+    EXPECT_EQ(position->copied, 1);
+    EXPECT_EQ(position->skipped, 6);
+    EXPECT_EQ(position->gaps, 8);
+    EXPECT_EQ(position->next, 15);
+    progress_done(&progress);
+}
+
+TEST(mirror_progress, an_echo_stands_only_for_the_messages_that_its_mirror_has_taken)
+{
+    static struct shared shared;
+    struct position *position = progress_get(&shared.progress, SLICE("T"), 0, SLICE("a"));
+    /* The other cluster's mirror began at offset 5 of this queue. */
+    position_pass(position, &(struct passage){PASSAGE_ECHO, .count = 1, .target = 7, .echo_key = 1,
+                                              .echo_from = 5});
+    shared.consumed[0] = 1;
+    EXPECT_EQ(translate(&shared, 4), 4);
+    EXPECT_EQ(translate(&shared, 5), 8);
+    progress_done(&shared.progress);
+}
+
+TEST(mirror_progress, a_later_mark_restores_where_the_mirror_began)
+{
+    struct progress progress = {.queues = MAP_EMPTY};
+    struct buf text = BUF_EMPTY;
+    struct mark mark = {.mirror = SLICE("m"), .broker = SLICE("b"), .offset = 7, .first = 3};
+    mark_put(&mark, SLICE(STORE_ID_NONE), &text);
+    struct message copy = {.topic = SLICE("T"),
+                           .prepared_offset = mark_seal(SLICE("T"), 0),
+                           .properties = buf_slice(&text)};
+    progress_replay(&progress, SLICE("m"), 0, &copy, 0);
+    EXPECT_EQ(progress_get(&progress, SLICE("T"), 0, SLICE("b"))->first, 3);
+    progress_done(&progress);
+    buf_done(&text);
+}

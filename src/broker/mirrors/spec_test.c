@@ -20,6 +20,7 @@ TEST(mirror_spec, refuses_a_wrong_member_and_names_it)
         {",\"topics\":\"T\"", "topics must be a list"},
         {",\"topics\":[]", "topics is required"},
         {",\"topics\":[\"T.*\"]", "character 2 of \"T.*\""},
+        {",\"topics\":[\"T09:\"]", "character 4 of \"T09:\""},
         {",\"topics\":[\"%DLQ%G\"]", "internal topic"},
         {",\"namesrv\":\"host\"", "\"host\" is not HOST:PORT"},
         {",\"targetBrokers\":[]", "targetBrokers is required"},
@@ -72,4 +73,17 @@ TEST(mirror_spec, a_source_broker_keeps_its_target_over_updates)
     mirror_spec_done(&spec);
     mirror_spec_done(&reordered);
     mirror_spec_done(&grown);
+}
+
+TEST(mirror_spec, a_target_copies_the_source_broker_of_its_own_name_and_cannot_be_replaced)
+{
+    struct mirror_spec spec, replaced;
+    /* The hash of either name would choose the other one. */
+    EXPECT_OK(parse(",\"targetBrokers\":[\"a\",\"b\"]", &spec));
+    EXPECT_OK(parse(",\"targetBrokers\":[\"a\",\"c\"]", &replaced));
+    EXPECT_TEXT(mirror_spec_target_of(&spec, SLICE("a")), "a");
+    EXPECT_TEXT(mirror_spec_target_of(&spec, SLICE("b")), "b");
+    EXPECT_ERR(mirror_spec_check_update(&spec, &replaced), ERR_INVALID);
+    mirror_spec_done(&spec);
+    mirror_spec_done(&replaced);
 }

@@ -1,14 +1,24 @@
 #include "broker/mirrors/survey.h"
 
 #include "broker/mirrors/replies.h"
+#include "codec/body/body_stats.h"
 #include "kit/test.h"
 
-static err_t take_reply(struct survey *survey, const char *what, const struct frame *reply)
+static const struct survey_step *find_step(const char *what)
 {
     const struct survey_step *step = pending_steps;
     while (strcmp(step->what, what) != 0)
         EXPECT(++step < pending_steps + PENDING_STEPS);
-    return step->take(survey, source_reply_error(NULL, &(struct rpc_reply){reply}), reply, NULL);
+    return step;
+}
+
+static err_t take_reply(struct survey *survey, const char *what, const struct frame *reply)
+{
+    struct arena arena = ARENA_EMPTY;
+    err_t e = find_step(what)->take(survey, source_reply_error(NULL, &(struct rpc_reply){reply}),
+                                    reply, &arena);
+    arena_done(&arena);
+    return e;
 }
 
 TEST(survey_pending, a_refused_or_empty_count_is_unknown)
@@ -77,4 +87,38 @@ TEST(survey_pending, delay_levels_are_counted_by_the_words_of_their_key)
 {
     EXPECT_EQ(delay_level_count_decode(SLICE("a=1 2\nmessageDelayLevel=1s  5s 1m\nb=3\n")), 3);
     EXPECT_EQ(delay_level_count_decode(SLICE("a=1 2\n")), 0);
+}
+
+TEST(survey_pending, only_the_uncommitted_end_of_each_revive_queue_is_searched)
+{
+    struct source source = {0};
+    struct survey survey = {.source = &source, .knows_pops = true};
+    struct topic_offsets queues[4];
+    struct buf body = BUF_EMPTY;
+    for (int32_t id = 0; id < 4; id++)
+        queues[id] = (struct topic_offsets){
+            {.topic = SLICE("R"), .broker = SLICE("b"), .queue_id = id}, .max_offset = 9};
+    bean_encode(&topic_stats_bean, &(struct topic_stats){.queues = {queues, 4}}, JSON_RAW, &body);
+    buf_put_text(&survey.revive_topic, "R");
+    EXPECT_OK(consumed_table_decode(
+        SLICE("{\"offsetTable\":{\"R@CID_RMQ_SYS_REVIVE_GROUP\":{0:8,2:4}}}"), &source.consumed));
+
+    EXPECT_OK(take_reply(&survey, "count the popped messages",
+                         &(struct frame){.body = buf_slice(&body)}));
+    EXPECT_EQ(survey.pending.popped, 0);
+    EXPECT_EQ(survey.revive_tail_count, 3);
+    for (int32_t i = 0; i < 3; i++) {
+        EXPECT_EQ(survey.revive_tails[i].queue_id, i + 1);
+        EXPECT_EQ(survey.revive_tails[i].offset, i == 1 ? 5 : 0);
+    }
+    consumed_table_done(&source.consumed);
+    buf_done(&survey.revive_topic);
+    buf_done(&body);
+}
+
+TEST(survey_pending, no_revive_queue_is_searched_once_a_popped_message_is_known)
+{
+    struct survey survey = {
+        .pending.popped = 1, .revive_tails = {{.end = 9}}, .revive_tail_count = 1};
+    EXPECT(!find_step("search for pop checkpoints")->ask(&survey));
 }
