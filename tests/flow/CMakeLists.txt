@@ -141,6 +141,7 @@ flow_program(inspect_flow_test
 # A broker with authentication and authorization on.
 flow_program(access_flow_test
   SOURCES security/access_flow.c security/access_indirect_flow.c security/access_record_flow.c bridges/bridges_flow.c replication/failover_kit.c
+    bridges/event_log.c
   USES flow_kit)
 
 # A master and its slaves.
@@ -191,6 +192,7 @@ flow_program(class_heir_flow_test
 # Rules, with a simulated HTTP target.
 flow_program(rule_flow_test
   SOURCES bridges/rule_flow.c bridges/rule_http_flow.c bridges/rule_kit.c
+    bridges/event_log.c bridges/webhook_flow.c
   USES flow_kit)
 
 flow_program(dead_letter_flow_test
@@ -210,6 +212,7 @@ flow_program(failover_state_test
 # Mirrors between clusters.
 flow_program(mirror_flow_test
   SOURCES replication/failover_kit.c bridges/mirror_flow.c bridges/mirror_holes_flow.c bridges/mirror_kit.c bridges/mirror_model.c bridges/mirror_offsets_flow.c
+    bridges/event_log.c bridges/mirror_groups_flow.c bridges/mirror_source_flow.c bridges/mirror_status_flow.c
     replication/pair_kit.c storage/tier_kit.c
   USES flow_kit namesrv fake_object_store)
 
@@ -220,6 +223,7 @@ target_link_libraries(managed_kit PUBLIC flow_kit failover namesrv fake_etcd PRI
 flow_program(kinds_flow_test
   SOURCES consuming/classes_kit.c definitions/groups_flow.c definitions/kinds_kit.c
     definitions/local_entries_flow.c
+    bridges/rule_kit.c bridges/rule_remote_flow.c
     definitions/returning_flow.c definitions/settings_flow.c definitions/topics_flow.c
   USES managed_kit)
 
@@ -272,12 +276,14 @@ flow_program(admission_flow_test
 flow_program(drain_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/blockers_flow.c drain/drain_kit.c
     drain/progress_flow.c drain/states_flow.c operations/why_kit.c
-  USES managed_kit)
+    drain/receivers_flow.c
+  USES managed_kit fake_object_store)
 
 flow_program(definitions_flow_test
   SOURCES
     cluster/role_change_flow.c
     definitions/accounts_flow.c
+    definitions/clock_lag_flow.c
     definitions/membership_flow.c
     definitions/shard_flow.c
   USES managed_kit)

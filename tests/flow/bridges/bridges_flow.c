@@ -1,6 +1,7 @@
 /* The definitions of mirrors, rules and webhooks at one broker and in a failover group. A fake
  * engine stands for all three kinds, and records what it is told. */
 #include "flow/security/access_kit.h"
+#include "flow/bridges/event_log.h"
 #include "flow/replication/failover_kit.h"
 
 #include "auth/auth.h"
@@ -159,7 +160,34 @@ TEST(bridges, their_number_and_size_are_limited)
     flow_stop(f);
 }
 
+TEST(bridges, a_creation_may_be_dated_back_but_not_forward_and_each_change_is_logged)
+{
+    struct flow *f = with_engines(flow_start(NULL));
+    event_log_start();
+    EXPECT_EQ(put(f, NULL, "create", "rule&name=old&createdMs=1000", "{}"), 0);
+    EXPECT_EQ(put(f, NULL, "create", "rule&name=new&createdMs=9000000000000000", "{}"), 0);
+    EXPECT_EQ(bridges_find(f->broker, BRIDGE_RULE, SLICE("old"))->created_ms, 1000);
+    const struct bridge_definition *d = bridges_find(f->broker, BRIDGE_RULE, SLICE("new"));
+    EXPECT_EQ(d->created_ms, d->updated_ms);
+    EXPECT_EQ(drop(f, NULL, "rule&name=old"), 0);
+    EXPECT_EQ(event_log_count("action=create"), 2);
+    EXPECT_EQ(event_log_count("bridge.deleted kind=rule name=old"), 1);
+    event_log_stop();
+    flow_stop(f);
+}
+
 /* --- rights --- */
+
+TEST(bridges, a_list_of_the_visible_ones_has_only_the_callers_own)
+{
+    struct flow *f = with_engines(access_start(NULL));
+    EXPECT_EQ(put(f, "writer", "create", "webhook&name=own", "{\"topic\":\"mine\"}"), 0);
+    EXPECT_EQ(put(f, "root", "create", "webhook&name=foreign", "{\"topic\":\"mine\"}"), 0);
+    struct slice list = get(f, "writer", "skylarkVisibleOnly=true")->body;
+    EXPECT_HAS(list, "\"name\":\"own\"");
+    EXPECT_LACKS(list, "foreign");
+    flow_stop(f);
+}
 
 TEST(bridges, only_a_super_user_makes_the_broker_connect_elsewhere)
 {

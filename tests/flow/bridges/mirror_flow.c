@@ -4,6 +4,7 @@
 
 #include "broker/state.h"
 #include "codec/stored/properties.h"
+#include "flow/bridges/event_log.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/consuming/pop_kit.h"
 #include "flow/scripted_replies.h"
@@ -11,46 +12,9 @@
 
 #include <stdlib.h>
 
-#define EXPECT_STATUS(flow, path, text) EXPECT_TEXT(slice_text(mirror_status(flow, path)), text)
-
-/* The mirror "m" of the west copies from the east, which has the topic T with two queues. */
-struct two {
-    struct world *world;
-    struct flow *east, *west;
-};
-
-static struct two two_with(const char *east_settings, const char *west_settings)
-{
-    struct two two = {.world = world_new(1)};
-    two.east = world_start(two.world, EAST, "east-a", east_settings);
-    two.west = world_start(two.world, WEST, "west-a", west_settings);
-    flow_make_topic(two.east, "T", 2);
-    return two;
-}
-
-static void start_mirror(const struct two *two, const char *more)
-{
-    mirror_create(two->west, EAST_NAMESRV, more);
-    mirror_await_caught_up(two->west);
-}
-
 static struct caller *connect_to(struct flow *flow)
 {
     return caller_open(flow->sim, flow->client_loop, flow->advertised, FLOW_PORT);
-}
-
-static void delete_topic(struct flow *flow, const char *topic)
-{
-    struct delete_topic_header header = {.topic = slice_text(topic)};
-    EXPECT_EQ(
-        flow_code(flow, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &header, NULL, NULL),
-        RESPONSE_SUCCESS);
-}
-
-static void switch_mirror(struct flow *flow, const char *action)
-{
-    EXPECT_EQ(mirror_put(flow, action, "", NULL), RESPONSE_SUCCESS);
-    sim_run_for(flow->sim, 300);
 }
 
 static const char *reply_body(struct flow *flow, int32_t code)
@@ -414,15 +378,7 @@ TEST(mirror, a_misspelt_topic_or_an_unreadable_queue_is_not_safe_to_cut_over)
     mirror_await(two.west, "blockers", "no topic Typo");
     flow_make_topic(two.east, "Typo", 1);
     mirror_await(two.west, "safeToCutOver", "true");
-    struct create_topic_header header = {
-        .topic = SLICE("T"),
-        .default_topic = SLICE("TBW102"),
-        .read_queue_nums = 2,
-        .write_queue_nums = 3,
-        .perm = 6,
-        .topic_filter_type = SLICE("SINGLE_TAG"),
-    };
-    flow_code(two.east, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &header, NULL, NULL);
+    set_queues(two.east, "T", 2, 3, PERM_READ | PERM_WRITE);
     mirror_await(two.west, "reason", "only 2 of its 3 write queues");
     send_numbered(two.east, "T", 1, "a", 0, 1);
     mirror_await(two.west, "copied", "1");
@@ -450,6 +406,7 @@ TEST(mirror, the_holes_of_a_compacted_topic_are_no_gaps)
 
 TEST(mirror, a_source_topic_that_is_created_anew_is_copied_from_its_start)
 {
+    event_log_start();
     struct two two = two_with("", "");
     send_numbered(two.east, "T", 0, "old", 0, 3);
     send_numbered(two.east, "T", 1, "old", 0, 3);
@@ -466,6 +423,9 @@ TEST(mirror, a_source_topic_that_is_created_anew_is_copied_from_its_start)
     EXPECT_TEXT(queue_bodies(two.west, "T", 0), "old0 old1 old2 new0 new1 new2 new3 new4");
     EXPECT_TEXT(queue_bodies(two.west, "T", 1), "old0 old1 old2 new0");
     EXPECT_STATUS(two.west, "rewinds", "2");
+    EXPECT_EQ(event_log_count("mirror.rewound"), 2);
+    EXPECT_EQ(event_log_count("from=3 to=0"), 2);
+    event_log_stop();
     mirror_await(two.west, "groups.0.replay", "5");
     EXPECT_EQ(flow_offset(two.west, "G", "T", 0), 0);
     world_free(two.world);
@@ -717,4 +677,115 @@ TEST(mirror, the_tier_frees_no_mark_that_a_checkpoint_lacks)
     EXPECT_TEXT(queue_bodies(two.west, "T", 0), "m0 m1");
     world_free(two.world);
     tiered_end();
+}
+
+TEST(mirror, the_copies_before_a_message_that_fits_no_log_file_are_stored)
+{
+    static char body[140000];
+    struct two two = two_with("mappedFileSizeCommitLog=262144", "");
+    memset(body, 'x', sizeof body - 1);
+    send_numbered(two.east, "T", 0, "a", 0, 2);
+    EXPECT_EQ(flow_send(two.east, "T", 0, "", body).code, RESPONSE_SUCCESS);
+    mirror_create(two.west, EAST_NAMESRV, "");
+    mirror_await(two.west, "reason", "cannot store it");
+    EXPECT_STATUS(two.west, "state", "\"blocked\"");
+    EXPECT_TEXT(queue_bodies(two.west, "T", 0), "a0 a1");
+    world_free(two.world);
+}
+
+TEST(mirror, a_failed_write_loses_and_repeats_no_copy)
+{
+    struct two two = two_with("", "flushDiskType=SYNC_FLUSH");
+    send_numbered(two.east, "T", 0, "a", 0, 1);
+    start_mirror(&two, "");
+    sim_fs_fail(two.west->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    send_numbered(two.east, "T", 0, "a", 1, 3);
+    sim_run_for(two.world->sim, 100);
+    sim_fs_heal(two.west->disk);
+    mirror_await_caught_up(two.west);
+    EXPECT_TEXT(queue_bodies(two.west, "T", 0), "a0 a1 a2");
+    world_free(two.world);
+}
+
+static struct slice read_checkpoint(struct flow *flow)
+{
+    sim_run_for(flow->sim, 4000);
+    return arena_copy(&flow->arena, sim_fs_peek(flow->disk, "/store/config/mirrorProgress.json"));
+}
+
+TEST(mirror, saves_a_checkpoint_after_a_copy_but_not_after_each_local_message)
+{
+    struct two two = two_with("", "");
+    start_mirror(&two, "");
+    struct slice idle = read_checkpoint(two.west);
+    send_numbered(two.west, "T", 1, "local", 0, 1);
+    EXPECT(slice_eq(read_checkpoint(two.west), idle));
+    send_numbered(two.east, "T", 0, "a", 0, 1);
+    EXPECT(!slice_eq(read_checkpoint(two.west), idle));
+    world_free(two.world);
+}
+
+static int32_t count_write_queues(struct flow *flow, const char *topic)
+{
+    return topics_find(flow->broker->topics, slice_text(topic))->config.write_queues;
+}
+
+TEST(mirror, a_topic_here_is_writable_and_grows_unless_an_operator_has_chosen_its_write_queues)
+{
+    struct two two = two_with("", "");
+    set_queues(two.east, "TClosed", 3, 0, PERM_READ);
+    set_queues(two.east, "TNarrow", 3, 1, PERM_READ | PERM_WRITE);
+    flow_make_topic(two.east, "TChosen", 4);
+    set_queues(two.west, "TChosen", 2, 1, PERM_READ | PERM_WRITE);
+    flow_make_topic(two.west, "T", 1);
+    start_mirror(&two, "");
+    EXPECT_EQ(count_write_queues(two.west, "TClosed"), 3);
+    EXPECT_EQ(count_write_queues(two.west, "TNarrow"), 1);
+    EXPECT_EQ(count_write_queues(two.west, "TChosen"), 1);
+    EXPECT_EQ(count_write_queues(two.west, "T"), 2);
+    world_free(two.world);
+}
+
+TEST(mirror, a_chain_passes_on_the_messages_of_several_brokers)
+{
+    struct two two = two_with("", "");
+    struct flow *second = world_start(two.world, EAST, "east-b", "");
+    struct flow *north = world_start(two.world, NORTH, "north-a", "");
+    flow_make_topic(second, "T", 2);
+    send_numbered(two.east, "T", 0, "a", 0, 1);
+    send_numbered(second, "T", 1, "b", 0, 1);
+    start_mirror(&two, "");
+    mirror_create(north, WEST_NAMESRV, "");
+    sim_run_for(two.world->sim, 3000);
+    EXPECT_TEXT(queue_bodies(north, "T", 0), "a0");
+    EXPECT_TEXT(queue_bodies(north, "T", 1), "b0");
+    world_free(two.world);
+}
+
+TEST(mirror, a_copy_is_not_copied_on_while_a_target_broker_has_never_answered)
+{
+    struct two two = two_with("", "");
+    struct flow *north = world_start(two.world, NORTH, "west-a", "");
+    send_numbered(two.east, "T", 0, "a", 0, 1);
+    start_mirror(&two, "");
+    mirror_create(north, WEST_NAMESRV, ",\"targetBrokers\":[\"west-a\",\"late\"]");
+    sim_run_for(two.world->sim, 3000);
+    EXPECT(strstr(mirror_status(north, "reason"), "check that all brokers are up"));
+    EXPECT_STATUS(north, "copied", "0");
+    world_start(two.world, NORTH, "late", "");
+    mirror_await(north, "copied", "1");
+    world_free(two.world);
+}
+
+TEST(mirror, sleeps_while_its_rate_allows_no_message)
+{
+    struct two two = two_with("", "");
+    two.east->stays_warm = two.west->stays_warm = true;
+    send_numbered(two.east, "T", 0, "a", 0, 20);
+    mirror_create(two.west, EAST_NAMESRV, ",\"maxRate\":2");
+    sim_run_for(two.world->sim, 2000);
+    uint64_t turns = sim_turns(two.world->sim);
+    sim_run_for(two.world->sim, 1000);
+    EXPECT(sim_turns(two.world->sim) - turns < 1000);
+    world_free(two.world);
 }

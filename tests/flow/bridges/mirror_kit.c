@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "flow/eviction.h"
+#include "flow/security/access_kit.h"
 #include "namesrv/namesrv.h"
 
 #include <stdio.h>
@@ -282,4 +283,45 @@ void commit_offset(struct flow *flow, const char *group, const char *topic, int3
     EXPECT_EQ(
         flow_code(flow, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &header, NULL, NULL),
         RESPONSE_SUCCESS);
+}
+
+/* --- two clusters --- */
+
+struct two two_with(const char *east_settings, const char *west_settings)
+{
+    struct two two = {.world = world_new(1)};
+    two.east = world_start(two.world, EAST, "east-a", east_settings);
+    two.west = world_start(two.world, WEST, "west-a", west_settings);
+    flow_make_topic(two.east, "T", 2);
+    return two;
+}
+
+void start_mirror(const struct two *two, const char *more)
+{
+    mirror_create(two->west, EAST_NAMESRV, more);
+    mirror_await_caught_up(two->west);
+}
+
+void delete_topic(struct flow *flow, const char *topic)
+{
+    struct delete_topic_header header = {.topic = slice_text(topic)};
+    EXPECT_EQ(
+        flow_code(flow, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &header, NULL, NULL),
+        RESPONSE_SUCCESS);
+}
+
+void switch_mirror(struct flow *flow, const char *action)
+{
+    EXPECT_EQ(mirror_put(flow, action, "", NULL), RESPONSE_SUCCESS);
+    sim_run_for(flow->sim, 300);
+}
+
+void set_queues(struct flow *flow, const char *topic, int32_t reads, int32_t writes, int32_t perm)
+{
+    const struct frame *reply =
+        access_ask(flow, NULL, REQUEST_UPDATE_AND_CREATE_TOPIC, "",
+                   "topic=%s&defaultTopic=TBW102&readQueueNums=%d&writeQueueNums=%d&perm=%d&"
+                   "topicFilterType=SINGLE_TAG&order=false",
+                   topic, reads, writes, perm);
+    EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
 }

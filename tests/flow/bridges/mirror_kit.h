@@ -76,4 +76,21 @@ struct slice queue_bodies(struct flow *flow, const char *topic, int32_t queue_id
 void commit_offset(struct flow *flow, const char *group, const char *topic, int32_t queue_id,
                    int64_t offset);
 
+#define EXPECT_STATUS(flow, path, text) EXPECT_TEXT(slice_text(mirror_status(flow, path)), text)
+
+/* The mirror "m" of the west copies from the east, which has the topic T with two queues. */
+struct two {
+    struct world *world;
+    struct flow *east, *west;
+};
+
+struct two two_with(const char *east_settings, const char *west_settings);
+/* Creates the west's mirror, and waits until it has caught up. `more` is as for mirror_create(). */
+void start_mirror(const struct two *two, const char *more);
+/* Sends "pause" or "resume", and waits for the mirror's next tick. */
+void switch_mirror(struct flow *flow, const char *action);
+void delete_topic(struct flow *flow, const char *topic);
+/* Creates or changes a topic. */
+void set_queues(struct flow *flow, const char *topic, int32_t reads, int32_t writes, int32_t perm);
+
 #endif

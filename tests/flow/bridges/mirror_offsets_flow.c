@@ -186,3 +186,35 @@ TEST(mirror, retries_do_not_double_between_two_clusters_that_both_run_the_group)
     mirror_await_caught_up(sides[0]);
     world_free(world);
 }
+
+TEST(mirror_offsets, an_empty_queue_begins_at_the_sources_offset_on_the_followers_too)
+{
+    struct replicas *replicas =
+        replicas_found(flow_start((const char *const[]){"mappedFileSizeConsumeQueue=2000", NULL}));
+    struct world *world = world_join(replicas->flow->sim);
+    struct flow *east = world_start(world, EAST, "broker-a", "");
+    flow_make_topic(east, "T", 3);
+    sim_call(east->loop, begin_queues, east);
+    mirror_create(replicas->flow, EAST_NAMESRV, "");
+    mirror_await_caught_up(replicas->flow);
+    switch_mirror(replicas->flow, "pause");
+    replicas_fail_over(replicas);
+    EXPECT_EQ(flow_send(replicas->flow, "T", 2, "", "local").queue_offset, FIRST);
+    world_free(world);
+    replicas_stop(replicas);
+}
+
+TEST(mirror_offsets, a_broadcasting_group_waits_for_the_copies_of_what_it_may_have_read)
+{
+    struct two two = two_with("brokerName=west-a", "");
+    struct caller *consumer = connect_consumer(two.east, "BROADCASTING");
+    send_numbered(two.east, "T", 0, "a", 0, 50);
+    mirror_create(two.west, EAST_NAMESRV, ",\"maxRate\":5");
+    mirror_await(two.west, "groups.0.consumersAtSource", "true");
+    caller_close(consumer);
+    sim_run_for(two.world->sim, 4000);
+    EXPECT(strstr(mirror_status(two.west, "groups.0.reason"), "not copied yet"));
+    mirror_await(two.west, "groups.0.mayMove", "true");
+    EXPECT_STATUS(two.west, "copied", "50");
+    world_free(two.world);
+}

@@ -2,9 +2,11 @@
 #include "flow/bridges/rule_kit.h"
 
 #include "base/memory_budget.h"
+#include "broker/forwarding.h"
 #include "codec/bytes/compress.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "flow/bridges/event_log.h"
 #include "flow/security/access_kit.h"
 
 #include <stdio.h>
@@ -590,5 +592,103 @@ TEST(rule, a_copy_waits_for_the_start_time_and_for_memory)
     EXPECT_EQ(rule_number(f, "r", "lag"), 1);
     rule_drain(f, "r", LONG_MS);
     EXPECT_TEXT(rule_bodies(f, "T", 0), "late");
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, a_copy_has_several_tags_only_in_a_topic_of_that_filter_type)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    const struct frame *reply =
+        access_ask(f, NULL, REQUEST_UPDATE_AND_CREATE_TOPIC, "",
+                   "topic=U&defaultTopic=TBW102&readQueueNums=1&writeQueueNums=1&perm=6&"
+                   "topicFilterType=MULTI_TAG&order=false");
+    EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
+    rule_create(f, "r", "{" S_TO_T "}");
+    rule_create(f, "multi", "{'topic':'S','targetTopic':'U'}");
+    rule_send(f, "S", 0, "", "m");
+    sim_run_for(f->sim, 100);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").messages[0].sys_flag, 0);
+    EXPECT_EQ(flow_pull(f, "U", 0, 0, "*").messages[0].sys_flag, SYS_FLAG_MULTI_TAGS);
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, starts_with_the_first_message_of_a_new_source_and_logs_each_change_of_its_state_once)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    event_log_start();
+    rule_create(f, "r", "{'topic':'A','targetTopic':'T'}");
+    sim_run_for(f->sim, 4100);
+    flow_make_topic(f, "A", 1);
+    rule_send(f, "A", 0, "", "m");
+    sim_run_for(f->sim, 50);
+    EXPECT_TEXT(rule_bodies(f, "T", 0), "m");
+    EXPECT(!*rule_put(f, "update", "r", "{'targetTopic':'Absent'}"));
+    sim_run_for(f->sim, 4000);
+    EXPECT_EQ(event_log_count("rule.state rule=\"r\" state=waiting"), 1);
+    EXPECT_EQ(event_log_count("rule.state rule=\"r\" state=running"), 1);
+    EXPECT_EQ(event_log_count("rule.blocked rule=\"r\""), 1);
+    EXPECT_EQ(event_log_count("rule.ack_failed"), 0);
+    event_log_stop();
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, a_deleted_rule_no_longer_watches_its_source)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    rule_create(f, "r", "{" S_TO_T "}");
+    sim_run_for(f->sim, 100);
+    rule_delete(f, "r");
+    rule_create(f, "next", "{" S_TO_T "}");
+    rule_send(f, "S", 0, "", "m");
+    rule_drain(f, "next", 100);
+    EXPECT_TEXT(rule_bodies(f, "T", 0), "m");
+    rule_flow_stop(f, &target);
+}
+
+static void note_reader(void *text, const struct forwarding *reader)
+{
+    buf_printf(text, "%.*s %lld-%lld%s;", SLICE_ARG(reader->queue.group),
+               (long long)reader->position, (long long)reader->end,
+               reader->find_start ? " by time" : "");
+}
+
+TEST(rule, tells_the_backup_how_far_it_has_copied_and_how_it_found_its_start)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    struct buf readers = BUF_EMPTY;
+    flow_make_topic(f, "A", 1);
+    rule_create(f, "r", "{'topic':'A','targetTopic':'T'}");
+    rule_create(f, "all", "{'topic':'A','targetTopic':'T','from':'earliest'}");
+    rule_create(f, "http", "{'topic':'A'," RULE_HOOK "}");
+    send_numbers(f, "A", "", 2);
+    rule_drain(f, "r", 1000);
+    EXPECT(!*rule_put(f, "pause", "r", ""));
+    send_numbers(f, "A", "", 1);
+    rule_drain(f, "all", 1000);
+    rules_each_forwarding(f->broker, note_reader, &readers);
+    EXPECT_TEXT(buf_slice(&readers), "skylark-rule-r 2-3 by time;skylark-rule-all 3-3;");
+    buf_done(&readers);
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, an_ordered_rule_that_has_caught_up_copies_each_message_at_once)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    rule_create(f, "r", "{" S_TO_T ",'ordered':true}");
+    for (int i = 1; i <= 3; i++) {
+        rule_send(f, "S", 0, "", "m");
+        sim_run_for(f->sim, 50);
+        EXPECT_EQ(rule_number(f, "r", "delivered"), i);
+    }
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, a_source_that_refuses_its_pops_blocks_it)
+{
+    struct flow *f = rule_flow_start(&target, (const char *[]){"brokerPermission=2", NULL});
+    rule_create(f, "r", "{" S_TO_T "}");
+    sim_run_for(f->sim, 100);
+    EXPECT_TEXT(rule_status(f, "r", "state"), "blocked");
+    EXPECT(access_contains(rule_status(f, "r", "reason"), "cannot read its source"));
     rule_flow_stop(f, &target);
 }

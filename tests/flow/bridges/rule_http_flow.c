@@ -310,3 +310,29 @@ TEST(rule_http, the_messages_of_a_rule_in_memory_are_limited)
     EXPECT_EQ(count_most_held(BACKLOG "'concurrency':256}", 4000, 20, 300000),
               (4 << 20) / 300000 + 1);
 }
+
+TEST(rule_http, the_first_dead_letter_waits_for_its_topic_also_after_a_slow_call)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    target.status = 400;
+    target.latency_ms = 9000;
+    rule_create(f, "r", "{" FROM_S "}");
+    rule_send(f, "S", 0, "", "m");
+    sim_run_for(f->sim, 9500);
+    EXPECT_EQ(rule_number(f, "r", "deadLetters"), 1);
+    EXPECT_EQ(target.count, 1);
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule_http, a_backlog_fills_all_calls_with_several_pops)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    f->stays_warm = true;
+    target.latency_ms = 1000;
+    send_many(f, "", 70);
+    rule_create(f, "r", "{" FROM_S ",'from':'earliest','concurrency':40}");
+    sim_run_for(f->sim, 100);
+    EXPECT_EQ(target.in_flight, 40);
+    EXPECT_EQ(rule_number(f, "r", "retrying"), 0);
+    rule_flow_stop(f, &target);
+}

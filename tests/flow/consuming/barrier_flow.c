@@ -1,4 +1,5 @@
 /* Order barriers and retired queues of topic T. A message's tag is the first letter of its body. */
+#include "broker/classes/classes.h"
 #include "broker/pull/pull_filter.h"
 #include "flow/consuming/classes_kit.h"
 #include "flow/definitions/kinds_kit.h"
@@ -202,6 +203,54 @@ TEST(barrier, a_reset_closes_it_again_or_opens_it)
     flow_stop(f);
 }
 
+TEST(barrier, it_stays_closed_for_a_second_after_a_reset_which_may_not_have_reached_all_brokers)
+{
+    struct flow *f = start_fifo(1);
+    send_to(f, 0, "a1");
+    resize(f, 2);
+    consume(f, -1, "*", "a1");
+    sim_run_for(f->sim, RETIRES_MS);
+    send_to(f, 1, "a2");
+    ask(f, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET,
+        "topic=T;group=G;timestamp=0;isForce=true;queueId=0;offset=1", NULL);
+    struct pop_header h = ordered_pop(f, 1, "*");
+    int32_t waiting = pop_begin_by(f, f->caller, &h);
+    EXPECT_EQ(popped_by(f, f->caller, &h, waiting, 2LL * OPENS_MS).count, 0);
+    sim_run_for(f->sim, RETIRES_MS);
+    consume(f, 1, "*", "a2");
+    flow_stop(f);
+}
+
+static int64_t count_unfinished(struct flow *f, uint64_t filter_id)
+{
+    struct cut_backlog_header h = {.topic = SLICE("T"),
+                                   .consumer_group = SLICE("G"),
+                                   .class_id = 1,
+                                   .filter_id = (int64_t)filter_id};
+    struct cut_backlog_reply_header reply;
+    struct answer *a =
+        caller_call(f->caller, REQUEST_GET_CUT_BACKLOG, &cut_backlog_kind, &h, SLICE(""));
+    EXPECT_OK(header_decode(&cut_backlog_reply_kind, &a->frame, &reply));
+    answer_free(a);
+    return reply.unfinished;
+}
+
+TEST(barrier, a_class_with_the_same_filter_stands_for_one_that_this_broker_does_not_know)
+{
+    struct flow *f = flow_start((const char *const[]){"subscriptionConsistency=isolate", NULL});
+    flow_make_topic_with(f, "T", 1, "+message.type=FIFO");
+    consume(f, -1, "x", "");
+    consume(f, -1, "y", "");
+    send_to(f, 0, "y1");
+    send_to(f, 0, "x1");
+    resize(f, 2);
+    consume(f, -1, "x", "x1");
+    uint64_t filter_of_x = classes_identify(f->broker, SLICE("G"), SLICE("T")).filter;
+    EXPECT_EQ(count_unfinished(f, filter_of_x), 0);
+    EXPECT_EQ(count_unfinished(f, filter_of_x + 1), 2);
+    flow_stop(f);
+}
+
 TEST(barrier, expired_messages_hold_neither_a_consumer_nor_a_queue)
 {
     static char filler[30000];
@@ -277,6 +326,36 @@ TEST(barrier, it_holds_a_pull_whose_lock_a_crash_has_lost)
     EXPECT_EQ(pull_and_commit(f, 0, 1).code, RESPONSE_PULL_NOT_FOUND);
     sim_run_for(f->sim, 30000);
     EXPECT_EQ(pull_and_commit(f, 0, 1).count, 1);
+    flow_stop(f);
+}
+
+TEST(barrier, after_a_crash_it_holds_no_broadcasting_consumer)
+{
+    for (int broadcasts = 0; broadcasts < 2; broadcasts++) {
+        struct flow *f = start_with_locked_queue();
+        flow_crash(f);
+        struct class_consumer c = consumer_connect(f, "worker-1");
+        if (broadcasts) c.model = MODEL_BROADCASTING;
+        EXPECT_EQ(consumer_subscribe(&c, "T:*"), RESPONSE_SUCCESS);
+        EXPECT_EQ(pull_and_commit(f, 0, 1).count, broadcasts);
+        consumer_leave(&c);
+        flow_stop(f);
+    }
+}
+
+TEST(barrier, one_pull_gets_all_messages_before_the_cut)
+{
+    struct flow *f = start_with_locked_queue();
+    for (int i = 0; i < 10; i++)
+        send_to(f, 0, "b3");
+    resize(f, 4);
+    for (int i = 0; i < 10; i++)
+        send_to(f, 0, "b4");
+    send_to(f, 1, "c1");
+    commit(f, "G", 1, 1);
+    pull_and_commit(f, 0, 1);
+    sim_run_for(f->sim, RETIRES_MS);
+    EXPECT_EQ(pull_and_commit(f, 0, 1).count, 11);
     flow_stop(f);
 }
 
@@ -506,6 +585,21 @@ TEST(retired_queues, they_wait_for_a_group_that_only_a_broker_knows_which_is_dow
     sim_run_for(m->sim, LONG_POLL_MS);
     expect_read_queues(b, 4);
     commit(b, "Offline", 3, 1);
+    expect_read_queues(b, 2);
+    managed_free(m);
+}
+
+TEST(retired_queues, they_wait_for_a_class_that_has_only_consumed_on_another_broker_group)
+{
+    struct managed *m =
+        managed_new(2, 1, (const char *const[]){"subscriptionConsistency=isolate", NULL});
+    struct flow *a = managed_flow(m, A), *b = managed_flow(m, B);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER);
+    consume(a, -1, "x", "");
+    consume(a, -1, "y", "");
+    send_to(b, 1, "x1");
+    consume(b, -1, "x", "x1");
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
     expect_read_queues(b, 2);
     managed_free(m);
 }

@@ -1,10 +1,12 @@
 /* Users, ACLs and bridges in a managed cluster, and the key that protects them in etcd. */
 #include "flow/definitions/managed_kit.h"
 
+#include "broker/definitions/cluster_keys.h"
 #include "broker/definitions/secrets.h"
 #include "flow/scripted_replies.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { A, B, C, REFUSED = RESPONSE_NO_PERMISSION, RECOVERY_MS = 15000 };
 
@@ -259,6 +261,30 @@ TEST(managed_accounts, a_cluster_that_is_locked_later_gets_its_first_user)
 
 /* --- the key --- */
 
+TEST(managed_accounts, a_file_of_keys_has_only_whole_keys)
+{
+    struct map keys = MAP_EMPTY;
+    EXPECT_OK(cluster_keys_decode(
+        SLICE("{\"keys\":[\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\"]}"), &keys));
+    EXPECT_ERR(cluster_keys_decode(SLICE("{\"keys\":[\"AAAA\"]}"), &keys), ERR_BODY);
+    EXPECT_EQ(keys.count, 1);
+    map_done_with(&keys, free);
+}
+
+TEST(managed_accounts, a_group_keeps_the_key_that_it_has_fetched)
+{
+    struct managed *m = start_locked(2, 1);
+    add_user(m, A, "u");
+    managed_kill(m, A);
+    managed_settle(m);
+    managed_kill(m, B);
+    managed_start(m, B);
+    managed_do(m, B, REQUEST_AUTH_UPDATE_USER, "username=u", "{'userStatus':'disable'}");
+    EXPECT(!logs_in(m, B, "u"));
+    EXPECT_EQ(count_records(m, "key"), 1);
+    managed_free(m);
+}
+
 TEST(managed_accounts, a_new_group_serves_nobody_until_a_member_gives_it_the_key)
 {
     struct managed *m = start_locked(1, 1);
@@ -420,6 +446,18 @@ TEST(managed_accounts, tombstones_end_the_search_for_a_key_and_reset_the_setting
     managed_free(m);
 }
 
+TEST(managed_accounts, a_record_that_cannot_be_applied_is_still_reported_after_a_restart)
+{
+    struct managed *m = managed_new(1, 1, NULL);
+    put_record(m, MANAGED_ETCD_PREFIX "state/topic/Bad",
+               "{\"default\":7,\"brokers\":7,\"attributes\":7}");
+    managed_kill(m, A);
+    managed_start(m, A);
+    managed_settle(m);
+    EXPECT(slice_starts(managed_report(m, A).problem, SLICE("topic Bad cannot be applied")));
+    managed_free(m);
+}
+
 TEST(managed_accounts, an_edit_keeps_the_members_of_a_later_release)
 {
     struct managed *m = managed_new(0, 1, NULL);
@@ -461,5 +499,25 @@ TEST(managed_accounts, adoption_joins_the_users_and_names_only_real_conflicts)
     EXPECT(managed_has_logged(m, "name=\"mirror/m\" why=\"the options or secrets differ\""));
     EXPECT(!managed_has_logged(m, "name=\"same\""));
     EXPECT_EQ(count_records(m, "account"), 6);
+    managed_free(m);
+}
+
+TEST(managed_accounts, adoption_names_a_bridge_that_is_paused_on_one_group_only)
+{
+    struct managed *m = managed_new(0, 1, NULL);
+    const char *spec = "{\"topic\":\"S\",\"targetTopic\":\"T\"}";
+    for (int group = A; group <= B; group++) {
+        managed_start_alone(m->replicas[group]);
+        managed_do(m, group, REQUEST_PUT_BRIDGE, "kind=rule;name=same;action=create", spec);
+        managed_do(m, group, REQUEST_PUT_BRIDGE, "kind=rule;name=differs;action=create", spec);
+        if (group == B)
+            managed_do(m, B, REQUEST_PUT_BRIDGE, "kind=rule;name=differs;action=pause", NULL);
+        managed_kill(m, group);
+        managed_start(m, group);
+    }
+    for (int group = A; group <= B; group++)
+        managed_do(m, group, REQUEST_ADOPT_DEFINITIONS, "", NULL);
+    EXPECT(managed_has_logged(m, "name=\"rule/differs\" why=\"one copy is paused\""));
+    EXPECT(!managed_has_logged(m, "name=\"rule/same\""));
     managed_free(m);
 }

@@ -190,6 +190,100 @@ TEST(membership, a_send_that_creates_a_topic_does_not_wait_and_a_later_leader_pu
     managed_free(m);
 }
 
+TEST(membership, the_id_of_the_source_stays_when_a_group_joins)
+{
+    struct managed *m = managed_new(1, 1, NULL);
+    struct slice id = managed_report(m, A).source_id;
+    managed_start(m, B);
+    managed_settle(m);
+    EXPECT(slice_eq(managed_report(m, A).source_id, id));
+    EXPECT(slice_eq(managed_report(m, B).source_id, id));
+    managed_free(m);
+}
+
+static void count_key(void *count, struct slice key, struct slice value)
+{
+    (void)key;
+    (void)value;
+    ++*(int *)count;
+}
+
+static int count_published(struct managed *m)
+{
+    int count = 0;
+    fake_etcd_each(m->etcd, SLICE(MANAGED_ETCD_PREFIX "state/topic/Auto"), count_key, &count);
+    return count;
+}
+
+TEST(membership, topics_that_sends_create_are_published_fifty_in_a_step)
+{
+    struct managed *m = managed_new(1, 1, NULL);
+    cut_off_from_etcd(m, A, 1000);
+    for (int i = 0; i < 160; i++) {
+        char topic[16];
+        snprintf(topic, sizeof topic, "Auto%d", i);
+        send_to(m, A, topic);
+    }
+    for (int ms = 0; count_published(m) <= 50; ms += 10) {
+        EXPECT(ms < 3000);
+        sim_run_for(m->sim, 10);
+    }
+    sim_run_for(m->sim, 30);
+    EXPECT(count_published(m) <= 100);
+    managed_settle(m);
+    EXPECT_EQ(count_published(m), 160);
+    managed_free(m);
+}
+
+TEST(membership, after_a_failover_the_leader_catches_up_if_etcd_is_quick_and_names_its_address)
+{
+    struct managed *m = managed_new(2, 3, NULL);
+    managed_settle(m);
+    buf_clear(&m->log);
+    managed_kill_replica(managed_leader(m, A));
+    create_topic(m, B, "Created");
+    EXPECT(sim_run_until(m->sim, is_leading, m, 10000));
+    sim_isolate(m->sim, MANAGED_ETCD_IP, 50);
+    managed_leader(m, A);
+    EXPECT(has_topic(m, A, "Created"));
+    managed_settle(m);
+    const char *ip = managed_leader(m, A)->ip;
+    struct slice record =
+        fake_etcd_get(m->etcd, SLICE(MANAGED_ETCD_PREFIX "state/member/broker-a"));
+    EXPECT(record.n && memmem(record.p, record.n, ip, strlen(ip)));
+    managed_free(m);
+}
+
+TEST(membership, a_group_that_finds_etcd_restored_serves_its_copy_at_once)
+{
+    struct managed *m = managed_new(1, 1, NULL);
+    managed_settle(m);
+    struct fake_etcd_snapshot *snapshot = fake_etcd_snapshot(m->etcd);
+    create_topic(m, A, "Orders");
+    managed_kill(m, A);
+    fake_etcd_restore(m->etcd, snapshot);
+    start_until_elected(m, A);
+    int64_t elected_ms = sim_now_ms(m->sim);
+    EXPECT(has_topic(m, A, "Orders"));
+    EXPECT(sim_now_ms(m->sim) - elected_ms < 500);
+    managed_free(m);
+}
+
+TEST(membership, a_group_reports_a_change_only_when_the_name_server_has_its_topics)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    managed_settle(m);
+    int64_t before = managed_report(m, B).sequence;
+    sim_partition(m->sim, m->replicas[B]->ip, MANAGED_NAMESRV_IP, 500);
+    create_topic(m, A, "Orders");
+    sim_run_for(m->sim, 200);
+    EXPECT(has_topic(m, B, "Orders"));
+    EXPECT_EQ(managed_report(m, B).sequence, before);
+    managed_settle(m);
+    EXPECT_EQ(managed_report(m, B).sequence, before + 1);
+    managed_free(m);
+}
+
 /* --- the saved copy --- */
 
 /* With so many definitions the journal lasts 600 ms. */
@@ -304,6 +398,16 @@ TEST(saved_copy, only_a_change_of_the_cleaning_policy_saves_the_whole_table)
     managed_free(m);
 }
 
+TEST(saved_copy, a_topics_new_retention_survives_a_kill_before_the_journal_ends)
+{
+    struct managed *m = new_large_cluster(1);
+    flow_make_topic_with(managed_flow(m, A), "T0", 1, "+reserve.time=100");
+    managed_kill(m, A);
+    managed_start(m, A);
+    EXPECT(has_topic(m, A, "T0") && strstr(m->body, "reserve.time"));
+    managed_free(m);
+}
+
 /* --- adoption --- */
 
 static void run_alone(struct managed *m, int group, const char *topic)
@@ -388,5 +492,24 @@ TEST(membership, a_replica_lists_the_members_of_etcd)
     EXPECT_TEXT(report.rows.items[0].address, MANAGED_ETCD_IP ":2379");
     EXPECT_TEXT(report.rows.items[0].problem, "");
     arena_done(&arena);
+    managed_free(m);
+}
+
+TEST(adoption, of_two_groups_at_once_creates_one_cluster_unless_etcd_is_full)
+{
+    struct managed *m = managed_new(0, 1, NULL);
+    for (int group = A; group <= B; group++) {
+        run_alone(m, group, "Orders");
+        managed_start(m, group);
+    }
+    fake_etcd_faults(m->etcd)->no_space = true;
+    int64_t began_ms = sim_now_ms(m->sim);
+    EXPECT(managed_call(m, A, REQUEST_ADOPT_DEFINITIONS, "", NULL));
+    EXPECT(sim_now_ms(m->sim) - began_ms < 5000);
+    fake_etcd_faults(m->etcd)->no_space = false;
+    signed_begin(managed_flow(m, A)->caller, NULL, REQUEST_ADOPT_DEFINITIONS, "", NULL);
+    managed_do(m, B, REQUEST_ADOPT_DEFINITIONS, "", NULL);
+    managed_settle(m);
+    EXPECT_EQ(managed_report(m, A).members.count, 2);
     managed_free(m);
 }

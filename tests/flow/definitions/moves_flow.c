@@ -327,6 +327,28 @@ TEST(moves, a_target_that_is_down_is_named_and_causes_no_repeats_at_another)
     managed_free(m);
 }
 
+TEST(moves, a_recalled_timer_is_no_blocker)
+{
+    struct managed *m = start(1, 1, usual);
+    struct sent recalled = send_timer(managed_flow(m, A), "T", 0);
+    EXPECT_EQ(recall(managed_flow(m, A), &recalled), RESPONSE_SUCCESS);
+    managed_settle(m);
+    EXPECT_EQ(blockers(m, A, "timers"), 0);
+    managed_free(m);
+}
+
+TEST(moves, the_batches_go_to_the_targets_in_turn)
+{
+    struct managed *m = start(3, 1, usual);
+    send_timer(managed_flow(m, A), "T", 0);
+    send_delayed(managed_flow(m, A), "T", 1, "DELAY=2");
+    retire(m, A);
+    managed_settle(m);
+    EXPECT_EQ(blockers(m, B, "timers"), 1);
+    EXPECT_EQ(blockers(m, C, "timers"), 1);
+    managed_free(m);
+}
+
 /* --- retries and dead letters --- */
 
 /* Group G consumes a new message, and sends it back. */
@@ -756,15 +778,18 @@ static int32_t queue_of(struct slice key, bool jumps, int32_t queues)
 
 TEST(moves, a_value_goes_to_the_queue_in_which_its_producer_will_replace_it)
 {
-    for (int jumps = 0; jumps < 2; jumps++) {
+    for (int run = 0; run < 4; run++) {
+        bool jumps = run % 2, is_alone = run / 2;
+        int32_t queues_of_a = is_alone ? 0 : QUEUES;
         struct managed *m = start(2, 1, usual);
         size_t missing = 0;
-        kinds_put_topic(m, A, "K", QUEUES, COMPACTED);
+        kinds_put_topic(m, B, "K", QUEUES,
+                        is_alone ? "attributes=+cleanup.policy=COMPACTION" : COMPACTED);
         for (int i = 0; i < 40; i++) {
             char key[16], properties[64];
             snprintf(key, sizeof key, "%d", i);
             snprintf(properties, sizeof properties, "KEYS=k%s;__SHARDINGKEY=%s", key, key);
-            int32_t id = queue_of(slice_text(key), jumps, 2 * QUEUES) - QUEUES;
+            int32_t id = queue_of(slice_text(key), jumps, queues_of_a + QUEUES) - queues_of_a;
             if (id >= 0) missing += !flow_send(managed_flow(m, B), "K", id, properties, key).code;
         }
         EXPECT(missing > 10);
@@ -807,6 +832,117 @@ TEST(moves, an_old_value_does_not_pass_a_send_that_is_not_confirmed_yet)
     managed_settle(m);
     EXPECT_EQ(move_items(f, &old, 1, 0), RESPONSE_SUCCESS);
     expect_values(m, A, "new");
+    managed_free(m);
+}
+
+/* Returns whether the broker has a newer value than one with these times, or -1 while it is busy.
+ */
+static int ask_for_newer(struct flow *f, int64_t store_ms, int64_t born_ms)
+{
+    struct buf body = BUF_EMPTY;
+    struct message value = {.topic = SLICE("K"),
+                            .body = SLICE(""),
+                            .properties = SLICE("KEYS\1k"),
+                            .store_ms = store_ms,
+                            .born_ms = born_ms};
+    move_item_put(&(struct move_item){.message = value}, &body);
+    struct answer *a =
+        caller_call(f->caller, REQUEST_FIND_NEWER_VALUES, NULL, NULL, buf_slice(&body));
+    int is_newer = a->frame.code == RESPONSE_SUCCESS ? a->frame.body.p[0] : -1;
+    answer_free(a);
+    buf_done(&body);
+    return is_newer;
+}
+
+TEST(moves, store_times_say_which_value_is_newer_unless_they_are_close)
+{
+    static const struct {
+        int64_t stored_later_ms, born_later_ms;
+        int has_newer;
+    } rows[] = {{-6000, 100, 1}, {6000, -100, 0}, {-1000, 100, 0}, {1000, -100, 1}};
+    struct flow *f = flow_start(usual);
+    flow_make_topic_with(f, "K", 3, "+cleanup.policy=COMPACTION");
+    EXPECT_EQ(await_code(f, begin_value(f, 0, "k", "old")), RESPONSE_SUCCESS);
+    EXPECT_EQ(await_code(f, begin_value(f, 2, "k", "old")), RESPONSE_SUCCESS);
+    sim_run_for(f->sim, 10000);
+    int64_t sent_ms = wall_ms(f);
+    EXPECT_EQ(await_code(f, begin_value(f, 1, "k", "new")), RESPONSE_SUCCESS);
+    EXPECT_EQ(ask_for_newer(f, 0, 0), -1);
+    sim_run_for(f->sim, 100);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        EXPECT_EQ(
+            ask_for_newer(f, sent_ms + rows[i].stored_later_ms, sent_ms + rows[i].born_later_ms),
+            rows[i].has_newer);
+    flow_stop(f);
+}
+
+TEST(moves, of_two_values_of_one_millisecond_the_later_born_is_the_newest)
+{
+    struct flow *f = flow_start(usual);
+    flow_make_topic_with(f, "K", 2, "+cleanup.policy=COMPACTION");
+    int64_t now_ms = wall_ms(f);
+    for (int32_t id = 0; id < 2; id++) {
+        struct send_header h = flow_send_fields("K", id);
+        h.properties = flow_properties("KEYS=k");
+        h.born_timestamp = now_ms + 200LL * id;
+        caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("value"));
+    }
+    EXPECT_EQ(ask_for_newer(f, 0, 0), -1);
+    sim_run_for(f->sim, 1000);
+    EXPECT_EQ(ask_for_newer(f, now_ms, now_ms + 100), 1);
+    flow_stop(f);
+}
+
+TEST(moves, a_target_that_is_reading_its_keys_is_no_problem)
+{
+    struct managed *m = start(2, 1, usual);
+    kinds_put_topic(m, A, "K", 1, COMPACTED);
+    put_value(m, A, "a", "a1");
+    retire(m, A);
+    expect_values(m, B, "a1");
+    EXPECT(!managed_has_logged(m, "drain.not_moved"));
+    managed_free(m);
+}
+
+TEST(moves, values_count_again_after_a_cancel)
+{
+    struct managed *m = start(2, 1, usual);
+    kinds_put_topic(m, A, "K", 1, COMPACTED);
+    put_value(m, A, "a", "a1");
+    begin_drain(m, A);
+    await_drained(m, A);
+    cancel(m);
+    EXPECT_EQ(blockers(m, A, "compacted_values"), 1);
+    managed_free(m);
+}
+
+TEST(moves, the_next_leader_of_a_drained_group_copies_a_value_that_its_target_has_lost)
+{
+    struct managed *m = start(2, 1, usual);
+    kinds_put_topic(m, A, "K", 1, COMPACTED);
+    put_value(m, A, "a", "a1");
+    retire(m, A);
+    kinds_change(m, B, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=K", NULL);
+    kinds_put_topic(m, B, "K", 1, "");
+    expect_values(m, B, "");
+    managed_start(m, A);
+    sim_run_for(m->sim, LATE_MS);
+    expect_values(m, B, "a1");
+    managed_free(m);
+}
+
+TEST(moves, a_message_goes_to_a_queue_that_is_both_written_and_read)
+{
+    struct managed *m = start(1, 1, usual);
+    struct move_item item = {
+        .message = {
+            .topic = SLICE("T"), .queue_id = 3, .body = SLICE("x"), .properties = SLICE("")}};
+    kinds_change(m, A, REQUEST_UPDATE_AND_CREATE_TOPIC,
+                 "topic=T;defaultTopic=TBW102;readQueueNums=2;writeQueueNums=4;perm=6;"
+                 "topicFilterType=SINGLE_TAG;order=false",
+                 NULL);
+    EXPECT_EQ(move_items(managed_flow(m, A), &item, 1, 0), RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_pull(managed_flow(m, A), "T", 1, 0, "*").count, 1);
     managed_free(m);
 }
 

@@ -124,3 +124,19 @@ TEST(returning, a_full_replica_cleans_without_a_leader)
     EXPECT(!flow_is_there(&m->replicas[B]->flow, FIRST_LOG_FILE));
     managed_free(m);
 }
+
+TEST(returning, a_leader_that_serves_without_etcd_deletes_no_log_file_yet)
+{
+    struct managed *m = start_with_full_files();
+    managed_kill(m, B);
+    buf_clear(&m->log);
+    for (int i = 0; i < m->size; i++) {
+        managed_start_replica(&m->replicas[B][i]);
+        sim_process_set_clock(m->replicas[B][i].flow.process, 2LL * HOUR_MS);
+    }
+    EXPECT(sim_run_until(m->sim, is_leading, m, 10000));
+    fake_etcd_stop(m->etcd);
+    sim_run_for(m->sim, 8000);
+    EXPECT_EQ(flow_pull(managed_flow(m, B), "Orders", 0, 0, "*").min, 0);
+    managed_free(m);
+}

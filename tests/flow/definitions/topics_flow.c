@@ -690,3 +690,49 @@ TEST(shared_topics, a_topic_is_stranded_if_only_absent_groups_have_it)
     arena_done(&arena);
     managed_free(m);
 }
+
+TEST(shared_topics, a_recreation_waits_for_a_group_that_is_cut_off_until_it_must_know_that)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    sim_run_for(m->sim, 5000);
+    kinds_cut_off(m, B);
+    int64_t began_ms = sim_now_ms(m->sim);
+    delete_everywhere(m);
+    EXPECT_EQ(kinds_try_topic(m, A, "T", 2, FOR_CLUSTER), 0);
+    int64_t waited_ms = sim_now_ms(m->sim) - began_ms;
+    EXPECT(waited_ms > 4000 && waited_ms < 5000);
+    managed_free(m);
+}
+
+TEST(shared_topics, a_consumer_group_is_stranded_if_the_running_groups_have_deleted_it)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    struct stranded_definitions found;
+    managed_do(m, A, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
+               "{'groupName':'Shared'}");
+    managed_do(m, A, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
+               "{'groupName':'OnlyOnB'}");
+    managed_do(m, A, REQUEST_DELETE_SUBSCRIPTIONGROUP, "groupName=OnlyOnB", NULL);
+    managed_do(m, A, REQUEST_GET_STRANDED_DEFINITIONS, "", "{'brokerNames':['broker-b']}");
+    EXPECT_OK(
+        bean_decode(&stranded_definitions_bean, slice_text(m->body), &m->names.arena, "", &found));
+    EXPECT_EQ(found.groups.count, 1);
+    EXPECT_TEXT(found.groups.items[0], "OnlyOnB");
+    managed_free(m);
+}
+
+/* Neither this leader nor the one that died has seen that the group was cut off. */
+TEST(shared_topics, the_last_message_of_any_queue_decides_whether_a_recreated_topic_keeps_them)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER);
+    kinds_send(m, B, "T", 1, "old");
+    managed_settle(m);
+    miss_automatic_recreation(m);
+    kinds_send(m, B, "T", 0, "new");
+    sim_run_for(m->sim, 100);
+    restart_with_true_clock(m);
+    EXPECT_EQ(count_messages(m, B, 0), 1);
+    managed_free(m);
+}

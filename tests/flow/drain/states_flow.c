@@ -1,6 +1,9 @@
 /* A broker group's way from active to removed. */
 #include "flow/drain/drain_kit.h"
 
+#include "failover/failover.h"
+#include "os/scrape.h"
+
 #define RECORD_OF_A SLICE("/skylark/DefaultCluster/broker-a")
 
 static int32_t send_code(struct managed *m, int group, const char *topic)
@@ -229,6 +232,137 @@ TEST(retiring, a_successor_that_restarts_at_once_still_learns_the_consumer_group
     managed_start(m, B);
     retiring_await(m, A, DRAIN_DRAINED);
     EXPECT_EQ(retiring_count(m, B, "lag"), 1);
+    managed_free(m);
+}
+
+struct gauge_scrape {
+    struct scrape scrape;
+    struct failover *replica;
+    bool is_done;
+};
+
+static void end_scrape(struct scrape *scrape)
+{
+    LIST_OWNER(scrape, struct gauge_scrape, scrape)->is_done = true;
+}
+
+static void scrape_replica(void *ctx)
+{
+    struct gauge_scrape *pending = ctx;
+    failover_scrape(pending->replica, &pending->scrape);
+}
+
+/* Returns -1 if A does not export the gauge. */
+static int64_t read_gauge(struct managed *m, enum metric which)
+{
+    struct managed_replica *a = managed_leader(m, A);
+    struct gauge_scrape pending = {
+        {.page = METRIC_PAGE_EMPTY, .asker = &a->flow.loop->tasks, .done = end_scrape},
+        a->failover};
+    struct metric_sample sample;
+    sim_call(a->flow.loop, scrape_replica, &pending);
+    sim_run_for(m->sim, 100);
+    EXPECT(pending.is_done);
+    bool has_sample = metric_page_next(&pending.scrape.page, which, &METRIC_WALK_BEGIN, &sample);
+    metric_page_done(&pending.scrape.page);
+    return has_sample ? sample.value : -1;
+}
+
+TEST(retiring, the_gauges_exist_only_during_a_drain)
+{
+    static const char *const settings[] = {"metricsExporterType=PROM", NULL};
+    struct managed *m = retiring_cluster(2, 1, settings);
+    EXPECT_EQ(read_gauge(m, METRIC_DRAIN_STATE), -1);
+    fence_with_lag(m);
+    managed_settle(m);
+    EXPECT_EQ(read_gauge(m, METRIC_DRAIN_STATE), DRAIN_FENCED);
+    EXPECT_EQ(read_gauge(m, METRIC_DRAIN_MESSAGES), 2);
+    managed_start(m, C); /* A new member record does not void the count. */
+    EXPECT_EQ(read_gauge(m, METRIC_DRAIN_MESSAGES), 2);
+    EXPECT_EQ(retiring_cancel(m, A, A), 0);
+    EXPECT_EQ(read_gauge(m, METRIC_DRAIN_STATE), -1);
+    managed_free(m);
+}
+
+TEST(retiring, it_counts_the_seconds_to_the_fence_and_a_group_that_has_caught_up_stays_drained)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    kinds_send(m, A, "T", 0, "x");
+    retiring_commit(m, A, "T", 1);
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    sim_run_for(m->sim, 1700);
+    EXPECT_TEXT(retiring_writers(m, "T"), "b");
+    EXPECT_EQ(retiring_count(m, A, "route_poll"), 2);
+    retiring_await(m, A, DRAIN_DRAINED);
+    retiring_stays(m, A, DRAIN_DRAINED);
+    EXPECT(managed_has_logged(m, "drain.state state=drained"));
+    managed_free(m);
+}
+
+TEST(retiring, a_group_that_is_briefly_behind_is_no_problem_and_a_lasting_one_is_logged_once)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    kinds_cut_off(m, B);
+    EXPECT_EQ(kinds_try_topic(m, A, "T", 3, FOR_CLUSTER), 0);
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    managed_settle(m);
+    EXPECT_EQ(retiring_report(m, A).problem.n, 0);
+    managed_kill(m, B);
+    retiring_stays(m, A, DRAIN_DRAINING);
+    EXPECT(managed_has_logged(m, "drain.waiting"));
+    buf_clear(&m->log);
+    retiring_stays(m, A, DRAIN_DRAINING);
+    EXPECT(!managed_has_logged(m, "drain.waiting"));
+    managed_free(m);
+}
+
+TEST(retiring, a_successor_keeps_its_further_read_queues)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    kinds_put_topic(m, A, "U", 2, "");
+    kinds_change(m, B, REQUEST_UPDATE_AND_CREATE_TOPIC,
+                 "topic=U;defaultTopic=TBW102;readQueueNums=5;writeQueueNums=0;perm=6;"
+                 "topicFilterType=SINGLE_TAG;order=false",
+                 NULL);
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    retiring_await(m, A, DRAIN_FENCED);
+    EXPECT_EQ(kinds_queues(m, B, "U"), 5);
+    EXPECT(strstr(m->body, "\"writeQueueNums\":2"));
+    managed_free(m);
+}
+
+TEST(retiring, a_resize_may_leave_the_group_its_queues_but_gives_it_no_new_topic)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    const char *wanted = "{'queues':{'broker-a':2,'broker-b':3}}";
+    kinds_put_topic(m, B, "U", 2, "");
+    EXPECT_EQ(retiring_start(m, B, A), 0);
+    managed_do(m, B, REQUEST_RESIZE_TOPIC, "topic=T", wanted);
+    EXPECT(managed_call(m, B, REQUEST_RESIZE_TOPIC, "topic=U", wanted));
+    EXPECT(strstr(m->remark, "broker-a is not an active"));
+    managed_free(m);
+}
+
+TEST(removing, a_refusal_says_whether_to_start_the_drain_or_to_wait_for_it)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    EXPECT(retiring_remove(m, B, A, 0) && strstr(m->remark, "drain broker-a' first"));
+    fence_with_lag(m);
+    managed_settle(m);
+    EXPECT(retiring_remove(m, B, A, 0) && strstr(m->remark, "wait for its drain"));
+    EXPECT(retiring_remove(m, A, A, 0) && strstr(m->remark, "has 1 blocker, and 2 messages"));
+    managed_free(m);
+}
+
+TEST(removing, the_second_active_group_finishes_it_a_round_later_if_the_first_is_down)
+{
+    struct managed *m = retiring_cluster(3, 1, NULL);
+    managed_kill(m, B);
+    EXPECT_EQ(retiring_remove(m, C, A, DRAIN_GIVE_UP_ALL), 0);
+    sim_run_for(m->sim, 900);
+    EXPECT(!slice_starts(fake_etcd_get(m->etcd, RECORD_OF_A), SLICE("{\"removed\"")));
+    managed_settle(m);
+    EXPECT(slice_starts(fake_etcd_get(m->etcd, RECORD_OF_A), SLICE("{\"removed\"")));
     managed_free(m);
 }
 

@@ -224,3 +224,67 @@ TEST(shared_layout, a_forgotten_group_holds_up_no_change)
     EXPECT_EQ(send_to(m, A, expect_route(m, "broker-a:8"), 7), 0);
     managed_free(m);
 }
+
+TEST(shared_layout, a_later_change_is_checked_too_and_is_answered_when_it_is_accepted)
+{
+    struct managed *m = start_with_topic(1);
+    sim_process_delay_work(managed_flow(m, B)->process, 300);
+    EXPECT_EQ(resize_to(managed_flow(m, A), EIGHT), 0);
+    EXPECT(status_of(managed_flow(m, A)).is_accepting);
+    managed_kill(m, B);
+    EXPECT_EQ(resize_to(managed_flow(m, A), "{'queues':{'broker-a':4}}"), PAUSED);
+    EXPECT_EQ(kinds_try_topic(m, A, "T", 8, "attributes=+reserve.time=9"), 0);
+    managed_free(m);
+}
+
+TEST(shared_layout, a_group_whose_cut_is_missing_is_named_at_once_and_logged_after_five_seconds)
+{
+    struct managed *m = start_with_topic(1);
+    resize_without_b(m, EIGHT);
+    sim_run_for(m->sim, 2500);
+    EXPECT_EQ(status_of(managed_flow(m, A)).awaited_brokers.count, 1);
+    EXPECT(!managed_has_logged(m, "layout.waiting"));
+    sim_run_for(m->sim, 5000);
+    EXPECT(managed_has_logged(m, "layout.waiting topic=\"T\" broker=\"broker-b\""));
+    managed_free(m);
+}
+
+TEST(shared_layout, a_group_without_write_queues_comes_and_goes_within_one_version)
+{
+    struct managed *m = managed_new(3, 1, NULL);
+    const char *read_only = "topic=T;defaultTopic=TBW102;readQueueNums=1;writeQueueNums=0;perm=6;"
+                            "topicFilterType=SINGLE_TAG;order=false";
+    kinds_put_topic(m, A, "T", 4, FIFO);
+    int64_t version = version_of(managed_flow(m, A));
+    kinds_change(m, B, REQUEST_UPDATE_AND_CREATE_TOPIC, read_only, NULL);
+    EXPECT_EQ(status_of(managed_flow(m, A)).layout->groups.count, 2);
+
+    /* A sees both changes as one. */
+    kinds_cut_off(m, A);
+    managed_do(m, B, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T", NULL);
+    kinds_change(m, C, REQUEST_UPDATE_AND_CREATE_TOPIC, read_only, NULL);
+    managed_kill(m, A);
+    sim_heal(m->sim);
+    managed_start(m, A);
+    EXPECT_TEXT(status_of(managed_flow(m, A)).layout->groups.items[1].name, "broker-c");
+
+    kinds_change(m, C, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T", NULL);
+    EXPECT_EQ(status_of(managed_flow(m, A)).layout->groups.count, 1);
+    EXPECT_EQ(version_of(managed_flow(m, A)), version);
+    managed_free(m);
+}
+
+TEST(shared_layout, a_topic_that_is_created_again_with_the_same_queues_has_one_layout_everywhere)
+{
+    struct managed *m = start_with_topic(1);
+    kinds_cut_off(m, B);
+    kinds_change(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+    kinds_put_topic(m, A, "T", 4, FOR_CLUSTER ";" FIFO);
+    EXPECT_EQ(send_to(m, B, 0, 0), 0);
+    kinds_heal(m);
+    EXPECT(managed_has_logged(m, "definitions.messages_kept"));
+    kinds_cut_off(m, B);
+    EXPECT_EQ(resize_to(managed_flow(m, A), EIGHT), 0);
+    EXPECT(status_of(managed_flow(m, A)).is_accepting);
+    managed_free(m);
+}

@@ -151,6 +151,28 @@ TEST(merge, sends_wait_in_order_until_each_cut_is_saved)
     flow_stop(f);
 }
 
+TEST(merge, it_starts_at_once_if_a_stock_producer_has_sent_lately)
+{
+    struct flow *f = start_with_topic();
+    EXPECT_EQ(send_to(f, 0, 3), 3);
+    EXPECT_EQ(resize_to(f, GROW), 0);
+    EXPECT_EQ(send_to(f, version_of(f), 7), 0);
+    flow_stop(f);
+}
+
+TEST(merge, a_send_with_the_newest_version_waits_for_the_cut_that_starts_it)
+{
+    struct flow *f = start_with_topic();
+    EXPECT_EQ(resize_to(f, GROW), 0);
+    int64_t version = version_of(f);
+    sim_process_delay_work(f->process, 700);
+    int32_t first = begin_send(f, 3);
+    EXPECT_EQ(send_to(f, version, 7), 0);
+    EXPECT_EQ(await_code(f, first, 0), 0);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 2);
+    flow_stop(f);
+}
+
 TEST(merge, a_send_waits_three_seconds_at_most)
 {
     enum { TIME_IS_UP, TOPIC_IS_DELETED, BROKER_STOPS, ENDS };

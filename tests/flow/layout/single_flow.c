@@ -1,5 +1,6 @@
 /* Layouts on a broker that is not managed. */
 #include "broker/resize/layout/layout.h"
+#include "broker/resize/layout/saved_layout.h"
 #include "flow/layout/layout_kit.h"
 
 #include <stdio.h>
@@ -298,4 +299,66 @@ TEST(layout, a_static_topic_is_not_resized)
     answer_free(a);
     EXPECT_EQ(flow_send(f, "S", 0, "", "x").code, RESPONSE_SUCCESS);
     flow_stop(f);
+}
+
+TEST(layout, a_cut_covers_a_retired_queue_and_stays_open_until_that_is_consumed)
+{
+    struct flow *f = start_with_topic(NULL);
+    EXPECT(!status_of(f).has_messages);
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    EXPECT_EQ(send_under(f, 0, 3), 0);
+    EXPECT_EQ(resize_to(f, "{'queues':{'a':2}}"), 0);
+    EXPECT_EQ(resize_to(f, "{'queues':{'a':3}}"), 0);
+    sim_run_for(f->sim, 500);
+    EXPECT(status_of(f).has_messages);
+    EXPECT_EQ(count_before_cut(f, version_of(f)), 1);
+    EXPECT_EQ(status_of(f).open_cuts, 2);
+    EXPECT_EQ(call(f, REQUEST_UPDATE_CONSUMER_OFFSET,
+                   "consumerGroup=G;topic=T;queueId=3;commitOffset=1", NULL),
+              0);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(status_of(f).open_cuts, 0);
+    flow_stop(f);
+}
+
+TEST(layout, the_status_names_the_broadcasting_groups_only)
+{
+    struct flow *f = start_with_topic(NULL);
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    EXPECT_EQ(call(f, REQUEST_HEART_BEAT, "",
+                   "{'clientID':'c','consumerDataSet':[{'groupName':'All','messageModel':"
+                   "'BROADCASTING','subscriptionDataSet':[{'topic':'T','subString':'*'}]}]}"),
+              0);
+    struct layout_status status = status_of(f);
+    EXPECT_EQ(status.broadcasting_groups.count, 1);
+    EXPECT_TEXT(status.broadcasting_groups.items[0], "All");
+    flow_stop(f);
+}
+
+TEST(layout, a_registration_keeps_the_topics_own_attributes)
+{
+    struct flow *f = start_with_topic(NULL);
+    struct pair type = {SLICE("message.type"), SLICE("FIFO")};
+    struct topic_config config = {.name = SLICE("T"), .attributes = {&type, 1}};
+    struct arena arena = SPEC_ARENA;
+    layout_amend_registration(f->broker, &config, &arena);
+    EXPECT_EQ(config.attributes.count, 2);
+    EXPECT_TEXT(config.attributes.items[0].value, "FIFO");
+    arena_done(&arena);
+    flow_stop(f);
+}
+
+TEST(layout, a_file_with_a_number_out_of_range_is_refused)
+{
+    static const char *const texts[] = {
+        "{'topics':[{'topic':'T'},{'topic':'U','duePauseMillis':-1}]}",
+        "{'topics':[{'topic':'T','cuts':[{'version':2},{'version':2}]}]}",
+        "{'topics':[{'topic':'T','cuts':[{'version':2,'ends':[-1]}]}]}",
+    };
+    struct arena arena = ARENA_EMPTY;
+    struct saved_layouts file;
+    EXPECT_OK(saved_layouts_decode(SLICE("{'topics':[{'topic':'T'}]}"), &arena, &file));
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        EXPECT_ERR(saved_layouts_decode(slice_text(texts[i]), &arena, &file), ERR_BODY);
+    arena_done(&arena);
 }

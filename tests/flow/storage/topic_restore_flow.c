@@ -1,6 +1,7 @@
 /* `topic restore` brings one topic back into a running cluster. */
 #include "flow/consuming/group_kit.h"
 
+#include "broker/state.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "kit/fake_object_store.h"
@@ -144,8 +145,13 @@ TEST(topic_restore, translates_the_offsets_of_a_compacted_topic)
     struct update_offset_header h = {
         .consumer_group = SLICE("G"), .topic = SLICE("C"), .commit_offset = 57};
     world_topic(t->world, "C", 1, "+cleanup.policy=COMPACTION");
-    send_range(t, 0, "C", 0, 50, "");
-    send_range(t, 0, "C", 0, MANY, "");
+    /* The first key stays, so the replaced values leave a hole in the middle. */
+    send_range(t, 0, "C", 0, 51, "");
+    send_range(t, 0, "C", 1, MANY, "");
+    EXPECT_EQ(call(t, 0, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h), 0);
+    world_group(t->world, "{\"groupName\":\"H\"}");
+    h.consumer_group = SLICE("H");
+    h.commit_offset = 30;
     EXPECT_EQ(call(t, 0, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h), 0);
     sim_run_for(t->world->sim, 30000);
     /* The next run of the backup uploads only what the compaction has left. */
@@ -153,7 +159,8 @@ TEST(topic_restore, translates_the_offsets_of_a_compacted_topic)
     world_start_broker(t->world, 0);
     send_range(t, 0, "T", 0, 50, "");
     sim_run_for(t->world->sim, 30000);
-    team_admin(t, "topic restore C --as D", ADMIN_FINE, " 150 0 1 0");
+    team_admin(t, "topic restore C --as D", ADMIN_FINE, " 150 0 2 0");
+    EXPECT_EQ(offsets_query(t->world->brokers[0].broker->offsets, SLICE("D"), SLICE("H"), 0), 1);
     expect_range(t, 0, "D", 0, MANY);
     EXPECT_TEXT(receive(t, "D", 1).messages[0]->system_properties->message_id, "7");
     stop(t);
@@ -706,5 +713,40 @@ TEST(topic_restore, does_not_delay_a_message_again_that_was_delivered_after_the_
     team_admin(t, "topic restore T --json", ADMIN_FINE, "\"messages\":2,\"waiting\":0");
     sim_run_for(t->world->sim, 5000);
     expect_range(t, 0, "T", 0, 2);
+    stop(t);
+}
+
+static struct answer *ask_for_plan(struct team *t, const char *lineage)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{'topic':'T','target':'U','step':1,'lineage':'%s'}", lineage);
+    return caller_call(t->world->brokers[0].caller, REQUEST_RESTORE_TOPIC, NULL, NULL,
+                       slice_text(body));
+}
+
+TEST(topic_restore, takes_a_lineage_of_exactly_sixteen_digits)
+{
+    struct team *t = start(1, false);
+    struct answer *refused = ask_for_plan(t, "0123456789abcdef0");
+    struct answer *accepted = ask_for_plan(t, "0123456789abcdef");
+    EXPECT_TEXT(refused->frame.remark, "a lineage has 16 hexadecimal digits");
+    EXPECT_EQ(accepted->frame.code, RESPONSE_SUCCESS);
+    answer_free(refused);
+    answer_free(accepted);
+    stop(t);
+}
+
+TEST(topic_restore, a_group_keeps_its_offset_and_starts_at_its_first_restored_retry)
+{
+    struct team *t = start(1, false);
+    send_range(t, 0, "T", 0, 3, "");
+    commit(t, "G", "T", 2);
+    send_back(t, "G", 0, 6);
+    delete_topic(t);
+    team_admin(t, "topic delete %RETRY%G --yes", ADMIN_FINE, "");
+    team_admin(t, "topic restore T", ADMIN_FINE, " 3 1 1 0");
+    struct offsets *offsets = t->world->brokers[0].broker->offsets;
+    EXPECT_EQ(offsets_query(offsets, SLICE("T"), SLICE("G"), 0), 2);
+    EXPECT_EQ(offsets_query(offsets, SLICE("%RETRY%G"), SLICE("G"), 0), 0);
     stop(t);
 }
