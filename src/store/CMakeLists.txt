@@ -126,29 +126,44 @@ room(store
     fault_test.c
     golden_test.c
     store_fixture.c
+    append_test.c
+    reconfigure_test.c
+    trace_fixture.c
     store_test.c
     cleaning/clean_test.c
+    cleaning/cleaning_fixture.c
+    cleaning/holds_test.c
+    cleaning/offload_test.c
     cleaning/retention_test.c
+    cleaning/rounds_test.c
     cleaning/sizes_test.c
     compaction/compaction_test.c
     index/find_test.c
+    index/catch_up_test.c
     index/index_test.c
     journal/journal_test.c
     log/burst_test.c
+    log/commit_log_test.c
     log/flush_test.c
     log/log_folders_test.c
+    log/queue_sync_test.c
     log/scrub_test.c
     log/send_files_test.c
     log/tail_test.c
     queue/batch_queue_test.c
+    queue/consume_queue_test.c
+    queue/deleted_topics_test.c
     queue/lmq_test.c
     queue/mend_test.c
     queue/queue_ends_test.c
     queue/read_ahead_test.c
     read/cold_test.c
     read/past_share_test.c
+    read/read_test.c
     read/residency_test.c
+    recovery/claims_test.c
     recovery/recovery_test.c
+    recovery/scan_test.c
     replication/confirm_test.c
     replication/pair_fixture.c
     replication/receive_test.c

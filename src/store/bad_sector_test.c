@@ -401,3 +401,31 @@ TEST(bad_sector, a_record_whose_properties_end_in_a_cleared_page_is_not_served)
     EXPECT(!is_served(f, 0));
     store_fixture_free(f);
 }
+
+TEST(bad_sector, a_repair_begins_at_the_first_record_that_touches_the_page)
+{
+    /* The fifth record begins 96 or 16 bytes before the page. In the second case its head is lost.
+     */
+    static const int64_t record_bytes[] = {1000, 1020};
+    char long_topic[200] = "%RETRY%";
+    memset(long_topic + 7, 'g', sizeof long_topic - 8);
+    for (size_t i = 0; i < sizeof record_bytes / sizeof *record_bytes; i++) {
+        struct store_fixture *f = store_fixture_new(1);
+        struct store_damage damage;
+        int64_t lowest = INT64_MAX;
+        f->options.replication = STORE_FAILOVER;
+        store_fixture_open(f);
+        store_enable_repair(f->store);
+        store_fixture_append_sized(f, long_topic, 20, (size_t)record_bytes[i]);
+        pair_confirm(f, store_log_max(f->store));
+        pair_checkpoint(f);
+        sim_fs_add_bad_sector(f->disk, LOG, PAGE);
+        EXPECT_ERR(store_record_at(f->store, 6 * record_bytes[i], &(struct pinned){0}),
+                   ERR_NOT_IN_MEMORY);
+        fetch_with_retries(f);
+        while (store_next_damage(f->store, &damage))
+            if (damage.log_offset < lowest) lowest = damage.log_offset;
+        EXPECT_EQ(lowest, 4 * record_bytes[i]);
+        store_fixture_free(f);
+    }
+}

@@ -152,6 +152,78 @@ void store_fixture_expect_said(struct store_fixture *f, const char *fmt, ...)
     if (!strstr((const char *)f->said.p, text)) fail_msg("no line says: %s\n%s", text, (const char *)f->said.p);
 }
 
+int store_fixture_count_said(const struct store_fixture *f, const char *text)
+{
+    int count = 0;
+    for (struct slice rest = buf_slice(&f->said); rest.n; rest = slice_skip(rest, 1))
+        count += slice_starts(rest, slice_text(text));
+    return count;
+}
+
+void store_fixture_pass(struct store_fixture *f, int64_t ms, int64_t step_ms)
+{
+    fake_tasks_settle(&f->tasks);
+    for (; ms > 0; ms -= step_ms) {
+        fake_tasks_advance(&f->tasks, ms < step_ms ? ms : step_ms);
+        fake_tasks_settle(&f->tasks);
+    }
+}
+
+void store_fixture_overwrite(struct store_fixture *f, const char *path, int64_t at, struct slice bytes)
+{
+    struct file *file;
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_CREATE, &file));
+    EXPECT_OK(file_write_at(file, at, bytes.p, bytes.n));
+    file_close(file);
+}
+
+void store_fixture_fill(struct store_fixture *f, const char *path, int64_t at, size_t bytes, uint8_t value)
+{
+    void *p = memset(must_alloc(bytes), value, bytes);
+    store_fixture_overwrite(f, path, at, slice_of(p, bytes));
+    free(p);
+}
+
+void store_fixture_set_size(struct store_fixture *f, const char *path, int64_t size)
+{
+    struct file *file;
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_CREATE, &file));
+    EXPECT_OK(file_set_size(file, size));
+    file_close(file);
+}
+
+void store_fixture_remove(struct store_fixture *f, const char *path)
+{
+    EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), path));
+}
+
+bool store_fixture_exists(struct store_fixture *f, const char *path)
+{
+    struct file_info info;
+    err_t e = fs_info(sim_fs_disk(f->disk), path, &info);
+    if (!e) return true;
+    EXPECT_ERR(e, ERR_NOT_FOUND);
+    return false;
+}
+
+void store_fixture_append_sized(struct store_fixture *f, const char *topic, int count, size_t size)
+{
+    struct message m = store_fixture_message(topic, 0, "");
+    size_t body_bytes = size - record_size(&m, &f->options.store_host);
+    void *body = memset(must_alloc(body_bytes), 'x', body_bytes);
+    m.body = slice_of(body, body_bytes);
+    for (int i = 0; i < count; i++) EXPECT_OK(store_fixture_try(f, &m, &(struct appended){0}));
+    fake_tasks_settle(&f->tasks);
+    free(body);
+}
+
+void store_fixture_append_batches(struct store_fixture *f, const char *topic, int count)
+{
+    struct message m = store_fixture_batch(topic, 0, "batch", 3);
+    for (int i = 0; i < count; i++) EXPECT_OK(store_fixture_try(f, &m, &(struct appended){0}));
+    fake_tasks_settle(&f->tasks);
+}
+
 struct message store_fixture_message(const char *topic, int32_t queue_id, const char *body)
 {
     return (struct message){

@@ -44,6 +44,23 @@ uint64_t store_fixture_first_seed(void);
 void store_fixture_listen(struct store_fixture *f);
 /* One of them holds this text. */
 void store_fixture_expect_said(struct store_fixture *f, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Returns how often the kept lines contain the text. */
+int store_fixture_count_said(const struct store_fixture *f, const char *text);
+
+/* Lets so much time pass in steps of `step_ms`, and finishes all jobs after each step. */
+void store_fixture_pass(struct store_fixture *f, int64_t ms, int64_t step_ms);
+
+/* Each changes the disk without the store's knowledge. The first three create a missing file. */
+void store_fixture_overwrite(struct store_fixture *f, const char *path, int64_t at, struct slice bytes);
+void store_fixture_fill(struct store_fixture *f, const char *path, int64_t at, size_t bytes, uint8_t value);
+void store_fixture_set_size(struct store_fixture *f, const char *path, int64_t size);
+void store_fixture_remove(struct store_fixture *f, const char *path);
+bool store_fixture_exists(struct store_fixture *f, const char *path);
+
+/* Appends `count` records of exactly `size` bytes to queue 0, and lets the store settle. */
+void store_fixture_append_sized(struct store_fixture *f, const char *topic, int count, size_t size);
+/* The same for batches of three messages, with records of any size. */
+void store_fixture_append_batches(struct store_fixture *f, const char *topic, int count);
 
 struct message store_fixture_message(const char *topic, int32_t queue_id, const char *body);
 /* A batch that stays one record; its body need not be one for the store. */

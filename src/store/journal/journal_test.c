@@ -49,7 +49,7 @@ static void expect_rounds(struct store_fixture *f, int rounds)
 
 static bool has_said(struct store_fixture *f, const char *text)
 {
-    return f->said.n && memmem(f->said.p, f->said.n, text, strlen(text));
+    return store_fixture_count_said(f, text) > 0;
 }
 
 static bool exists(struct store_fixture *f, const char *path)
@@ -421,6 +421,7 @@ TEST(journal, queues_that_an_operator_deleted_after_a_kill_are_rebuilt)
     store_fixture_kill(f);
     EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store/consumequeue"));
     store_fixture_open(f);
+    EXPECT(exists(f, QUEUE_FILE)); /* The start has rebuilt it, and not a reader. */
     expect_rounds(f, 6);
     store_fixture_expect(f, "Idle", 0, 0, "old");
     store_fixture_free(f);

@@ -131,3 +131,15 @@ TEST(queue_ends, a_flipped_bit_in_any_field_costs_time_alone)
     }
     expect_all_and_free(f, LONG);
 }
+
+TEST(queue_ends, a_queue_that_never_had_a_file_does_not_make_the_start_read_the_others)
+{
+    struct store_fixture *f = stopped();
+    struct message half = store_fixture_message("Half", 0, "has no entry");
+    half.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    store_fixture_open(f);
+    EXPECT_OK(store_fixture_try(f, &half, &(struct appended){0}));
+    store_fixture_close(f);
+    EXPECT(!start_reads_queues(f));
+    store_fixture_free(f);
+}

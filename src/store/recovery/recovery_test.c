@@ -19,18 +19,10 @@ static struct store_fixture *stopped(bool killed)
     return f;
 }
 
-static void set_size(struct store_fixture *f, const char *path, int64_t size)
-{
-    struct file *file;
-    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_CREATE, &file));
-    EXPECT_OK(file_set_size(file, size));
-    file_close(file);
-}
-
 static void clear_entries_from(struct store_fixture *f, int64_t entry)
 {
-    set_size(f, QUEUE, entry * ENTRY);
-    set_size(f, QUEUE, f->options.queue_file_entries * ENTRY);
+    store_fixture_set_size(f, QUEUE, entry * ENTRY);
+    store_fixture_set_size(f, QUEUE, f->options.queue_file_entries * ENTRY);
 }
 
 static void expect_start(struct store_fixture *f, int64_t max, const char *line)
@@ -133,7 +125,7 @@ TEST(recovery, names_files_that_are_empty_or_short)
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct store_fixture *f = stopped(true);
-        set_size(f, cases[i].path, cases[i].size);
+        store_fixture_set_size(f, cases[i].path, cases[i].size);
         store_fixture_open(f);
         store_fixture_expect_said(f, "store.short_file path=\"%s\" bytes=%d text=\"%s\"", cases[i].path, (int)cases[i].size, cases[i].decision);
         store_fixture_expect(f, "T", 0, MESSAGES - 1, "0123456789");
@@ -144,8 +136,8 @@ TEST(recovery, names_files_that_are_empty_or_short)
 TEST(recovery, names_an_empty_log_file_that_is_not_the_last)
 {
     struct store_fixture *f = stopped(false);
-    set_size(f, LOG, 0);
-    set_size(f, "/store/commitlog/00000000000000065536", f->options.log_file_bytes);
+    store_fixture_set_size(f, LOG, 0);
+    store_fixture_set_size(f, "/store/commitlog/00000000000000065536", f->options.log_file_bytes);
     expect_start(f, MESSAGES, "store.short_file path=\"" LOG "\" bytes=0 "
                  "text=\"the file is too short; padding it with zeros\"");
 }
