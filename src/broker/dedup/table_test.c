@@ -85,3 +85,17 @@ TEST(dedup_table, only_the_last_content_of_an_id_counts)
     EXPECT(dedup_table_has_twice(&table, closed) && !dedup_table_has_twice(&table, open));
     dedup_table_done(&table);
 }
+
+TEST(dedup_table, is_split_while_it_is_large_and_keeps_the_offsets_of_a_repeated_id)
+{
+    struct dedup_table table = {0};
+    for (int i = 0; i < 20000; i++)
+        dedup_table_add(&table, hash_of(i == 5 ? 0 : i), i, 1 + i / PER_SECOND);
+    EXPECT_EQ(table.part_count, 64);
+    EXPECT_EQ(dedup_table_oldest_offset(&table), 0);
+    expire(&table, 50);
+    EXPECT_EQ(table.part_count, 64);
+    expire(&table, 150);
+    EXPECT_EQ(table.part_count, 1);
+    dedup_table_done(&table);
+}

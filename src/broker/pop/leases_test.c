@@ -244,3 +244,21 @@ TEST(leases, a_row_follows_queues_that_are_removed_and_added)
     }
     leases_done(&l);
 }
+
+TEST(leases, count_only_postponed_messages_that_are_out_as_postponed)
+{
+    struct leases l = LEASES_EMPTY;
+    struct lease_queue *q = leases_queue(&l, SLICE("T"), SLICE("G"), 0, true);
+    struct pop_record first = point_of(0, 1, 100, 1), second = point_of(1, 1, 100, 3);
+    struct check_point *postponed = leases_add(&l, q, &first), *held = leases_add(&l, q, &second);
+    leases_set_change(postponed, INVISIBLE_POSTPONED);
+    leases_remove(&l, held);
+    EXPECT_EQ(q->postponed, 1);
+    leases_ack(&l, postponed, 0);
+    EXPECT_EQ(q->postponed, 0);
+    leases_unack(&l, postponed, 0);
+    EXPECT_EQ(q->postponed, 1);
+    leases_remove(&l, postponed);
+    EXPECT_EQ(q->postponed, 0);
+    leases_done(&l);
+}

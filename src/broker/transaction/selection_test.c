@@ -44,3 +44,27 @@ TEST(half_selection, has_the_first_rows_of_the_filtered_and_sorted_list)
     }
     halves_done(&halves);
 }
+
+TEST(half_selection, has_the_most_often_checked_ones_of_a_producer_group)
+{
+    struct halves halves;
+    halves_init(&halves);
+    for (int32_t i = 0; i < 6; i++) {
+        halves_see(&halves,
+                   &(struct half){.first_offset = i,
+                                  .queue_offset = i,
+                                  .checks = i,
+                                  .topic = SLICE("T"),
+                                  .group_hash = map_hash(i % 2 ? SLICE("Q") : SLICE("P"))});
+    }
+    struct open_transactions_header request = {.producer_group = SLICE("P"),
+                                               .sort = SLICE("checkTimes"),
+                                               .first_rows = 2,
+                                               .descending = true};
+    struct principal viewer = {0};
+    struct half_selection selection = half_selection_of(&halves, &request, NULL, &viewer);
+    for (int64_t i = 0; i < 6; i++)
+        EXPECT_EQ(half_selection_has(&selection, halves_find(&halves, i)), i == 2 || i == 4);
+    EXPECT_EQ(selection.omitted, 1);
+    halves_done(&halves);
+}
