@@ -10,6 +10,7 @@ target_link_libraries(flow_kit PUBLIC broker_watch call_kit sim_disk PRIVATE Pkg
 flow_program(flow_test
   SOURCES
     sending/send_flow.c
+    sending/intake_flow.c
     security/accounts_flow.c
     consuming/assign_flow.c
     sending/batch_flow.c
@@ -31,8 +32,11 @@ flow_program(flow_test
     store/query_flow.c
     store/cleaning_flow.c
     sending/delay_flow.c
+    sending/delay_progress_flow.c
+    operations/change_preview_flow.c
     operations/drain_flow.c
     sending/came_flow.c
+    sending/delivery_kit.c replication/failover_kit.c
     consuming/retry_flow.c
     operations/quota_flow.c
     operations/rates_flow.c
@@ -51,6 +55,7 @@ flow_program(flow_test
     operations/summary_flow.c
     operations/large_tables_flow.c
     sending/timer_flow.c
+    sending/timer_progress_flow.c
     replication/replica_admin_flow.c
     sending/reply_flow.c
     consuming/relay_flow.c
@@ -60,6 +65,10 @@ flow_program(flow_test
     operations/metrics_flow.c
     consuming/pop_flow.c
     consuming/pop_order_flow.c
+    consuming/pop_progress_flow.c
+    consuming/pop_revive_flow.c
+    consuming/pop_scan_flow.c
+    consuming/pop_snapshot_flow.c
     consuming/pop_wait_flow.c
     sending/wire_flow.c
   USES flow_kit)
@@ -265,6 +274,7 @@ flow_program(tier_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/drain_kit.c operations/why_kit.c
     replication/pair_kit.c storage/tier_clients_flow.c storage/tier_kit.c storage/tier_replicas_flow.c
     consuming/group_kit.c storage/tier_fitness_flow.c storage/tier_query_flow.c storage/tier_waiting_flow.c
+    sending/delivery_kit.c
   USES managed_kit fake_object_store grpc_world admin)
 
 flow_program(admission_flow_test

@@ -1,5 +1,6 @@
 /* Pops: what they hand out, how it is acknowledged, and what comes back. */
 #include "flow/consuming/pop_kit.h"
+#include "flow/sending/delivery_kit.h"
 
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -20,13 +21,6 @@ static void send_some(struct flow *f, int32_t queue_id, int from, int count)
         snprintf(body, sizeof body, "%d", i);
         EXPECT_EQ(flow_send(f, "T", queue_id, i % 2 ? "TAGS=odd" : "TAGS=even", body).code, RESPONSE_SUCCESS);
     }
-}
-
-static struct popped pop_for(struct flow *f, int64_t invisible_ms)
-{
-    struct pop_header h = pop_fields(f);
-    h.invisible_time = invisible_ms;
-    return pop_with(f, &h);
 }
 
 static void commit_offset(struct flow *f, int32_t queue_id, int64_t offset)
@@ -102,14 +96,14 @@ TEST(pop, what_is_not_acknowledged_comes_back_as_a_retry_when_its_time_is_over)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 3);
-    struct popped p = pop_for(f, 2000);
+    struct popped p = pop_invisible_for(f, 2000);
     EXPECT_EQ(p.count, 3);
     EXPECT_EQ(pop_ack(f, "G", &p.messages[1]), RESPONSE_SUCCESS);
     sim_run_for(f->sim, 1900);
     EXPECT_EQ(pop_once(f).count, 0);
     sim_run_for(f->sim, 200);   /* promptly, and not with the seconds of the wheel */
     int64_t first_ms = p.reply.pop_time, told_ms;
-    p = pop_for(f, 2000);
+    p = pop_invisible_for(f, 2000);
     EXPECT_EQ(p.count, 2);
     for (size_t i = 0; i < p.count; i++) {
         const struct message *m = &p.messages[i].m;
@@ -140,7 +134,7 @@ TEST(pop, retries_keep_the_name_of_their_topic_where_that_is_wanted)
     static const char *const settings[] = {"popResponseReturnActualRetryTopic=true", "enableRetryTopicV2=true", NULL};
     struct flow *f = start(settings, 1);
     send_some(f, 0, 0, 1);
-    EXPECT_EQ(pop_for(f, 1000).count, 1);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, 1);
     sim_run_for(f->sim, 1100);
     struct popped p = pop_once(f);
     EXPECT_EQ(p.count, 1);
@@ -155,7 +149,7 @@ TEST(pop, retries_of_the_older_naming_are_found_with_the_newer_one_too)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 1);
-    EXPECT_EQ(pop_for(f, 1000).count, 1);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, 1);
     sim_run_for(f->sim, 1100);
     EXPECT_OK(config_set(&f->config, SLICE("enableRetryTopicV2"), SLICE("true")));
     struct popped p = pop_once(f);
@@ -171,7 +165,7 @@ TEST(pop, retries_of_the_newer_naming_are_found_after_it_is_turned_off)
     struct flow *f = start((const char *const[]){"enableRetryTopicV2=true", NULL}, 1);
     send_some(f, 0, 0, 1);
     for (int i = 0; i < 3; i++) {
-        struct popped p = pop_for(f, 1000);
+        struct popped p = pop_invisible_for(f, 1000);
         EXPECT_EQ(p.count, 1);
         if (i == 2) EXPECT_EQ(pop_ack_batch(f, "G", p.messages, 1), RESPONSE_SUCCESS);
         sim_run_for(f->sim, 1100);
@@ -186,7 +180,7 @@ TEST(pop, a_message_whose_time_is_changed_has_a_new_handle_and_the_old_one_chang
     char remark[512];
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 2);
-    struct popped p = pop_for(f, 3000);
+    struct popped p = pop_invisible_for(f, 3000);
     struct popped_message old = p.messages[0];
     sim_run_for(f->sim, 1000);
     EXPECT_EQ(pop_change(f, "G", &p.messages[0], 20000), RESPONSE_SUCCESS);
@@ -379,7 +373,7 @@ TEST(pop, a_returned_retry_that_falls_due_during_a_stop_is_not_taken_for_its_own
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 1);
-    EXPECT_EQ(pop_for(f, 1000).count, 1);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, 1);
     sim_run_for(f->sim, 2000);
     struct popped retry = pop_once(f);
     EXPECT_EQ(retry.count, 1);
@@ -399,7 +393,7 @@ TEST(pop, without_its_snapshot_a_start_reads_the_log)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 4);
-    struct popped p = pop_for(f, 8000);
+    struct popped p = pop_invisible_for(f, 8000);
     EXPECT_EQ(pop_ack(f, "G", &p.messages[0]), RESPONSE_SUCCESS);
     flow_restart(f);
     EXPECT(flow_is_there(f, "/store/config/popLeases"));
@@ -418,7 +412,7 @@ TEST(pop, goes_on_where_an_administrator_says_and_forgets_what_was_out)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 5);
-    struct popped p = pop_for(f, 3000);
+    struct popped p = pop_invisible_for(f, 3000);
     EXPECT_EQ(p.count, 5);
     struct reset_offset_header h = {.topic = SLICE("T"), .group = SLICE("G"), .timestamp = -1, .is_force = true, .queue_id = -1, .offset = -1};
     EXPECT_EQ(flow_code(f, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, &reset_offset_kind, &h, "", NULL), RESPONSE_SUCCESS);
@@ -456,7 +450,7 @@ static void reset_to_time(struct flow *f, int32_t queue_id, int64_t to_ms)
 /* Pops `count` messages and lets them expire. Returns a time between their send and their retry. */
 static int64_t make_retries(struct flow *f, size_t count)
 {
-    EXPECT_EQ(pop_for(f, 1000).count, count);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, count);
     int64_t popped_ms = tasks_wall_ms(rpc_tasks(f->loop));
     sim_run_for(f->sim, 3000);
     return popped_ms + 1;
@@ -487,7 +481,7 @@ TEST(pop, a_forward_reset_forgets_retries_that_are_in_flight)
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 3);
     make_retries(f, 3);
-    EXPECT_EQ(pop_for(f, 1000).count, 3);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, 3);
     reset_to_time(f, 0, -1);   /* the only queue */
     sim_run_for(f->sim, 3000);
     EXPECT_EQ(pop_once(f).count, 0);
@@ -501,7 +495,7 @@ TEST(pop, a_backward_reset_keeps_the_retries)
     sim_run_for(f->sim, 100);
     int64_t between_ms = tasks_wall_ms(rpc_tasks(f->loop));
     send_some(f, 0, 1, 1);
-    struct popped p = pop_for(f, 1000);
+    struct popped p = pop_invisible_for(f, 1000);
     EXPECT_EQ(pop_ack(f, "G", &p.messages[1]), RESPONSE_SUCCESS);
     sim_run_for(f->sim, 3000);
     reset_to_time(f, -1, between_ms);
@@ -527,7 +521,7 @@ TEST(pop, of_a_topic_that_was_deleted_and_made_again_begins_anew)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 5);
-    EXPECT_EQ(pop_for(f, 3000).count, 5);
+    EXPECT_EQ(pop_invisible_for(f, 3000).count, 5);
     struct delete_topic_header h = {.topic = SLICE("T")};
     EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, "", NULL), RESPONSE_SUCCESS);
     flow_make_topic(f, "T", 1);
@@ -546,7 +540,7 @@ TEST(pop, the_revive_group_passes_what_is_over)
 {
     struct flow *f = start(NULL, 1);
     send_some(f, 0, 0, 4);
-    struct popped p = pop_for(f, 3000);
+    struct popped p = pop_invisible_for(f, 3000);
     EXPECT_EQ(pop_ack_batch(f, "G", p.messages, 2), RESPONSE_SUCCESS);
     EXPECT_EQ(pop_ack(f, "G", &p.messages[2]), RESPONSE_SUCCESS);
     for (int i = 0; i < 3; i++) EXPECT_EQ(pop_ack(f, "G", &p.messages[2]), RESPONSE_SUCCESS);
@@ -564,7 +558,7 @@ TEST(pop, a_retry_of_a_delayed_message_does_not_wait_again)
     struct flow *f = start(NULL, 1);
     EXPECT_EQ(flow_send(f, "T", 0, "DELAY=2", "late").code, RESPONSE_SUCCESS);   /* 5 s */
     sim_run_for(f->sim, 6000);
-    EXPECT_EQ(pop_for(f, 1000).count, 1);
+    EXPECT_EQ(pop_invisible_for(f, 1000).count, 1);
     sim_run_for(f->sim, 1100);
     struct popped p = pop_once(f);
     EXPECT_EQ(p.count, 1);
@@ -636,6 +630,7 @@ struct peeked {
     int32_t code;
     int64_t rest;
     size_t count;
+    bool ends_with_retry;
     char remark[200];
 };
 
@@ -650,6 +645,7 @@ static struct peeked peek_with(struct flow *f, int32_t queue_id, int32_t max)
     p.rest = reply.rest_num;
     snprintf(p.remark, sizeof p.remark, "%.*s", SLICE_ARG(a->frame.remark));
     for (struct slice rest = a->frame.body; rest.n; rest = slice_skip(rest, record_read_size(&m)), p.count++) EXPECT_EQ(record_read(rest, &m), RECORD_WHOLE);
+    p.ends_with_retry = p.count && slice_starts(m.topic, SLICE("%RETRY%"));
     answer_free(a);
     return p;
 }
@@ -692,6 +688,33 @@ TEST(pop_peek, messages_in_memory_hide_none_on_the_disk)
     struct peeked p = peek_with(f, -1, 32);
     EXPECT_EQ(p.count, 16);
     EXPECT_EQ(p.rest, 16);
+    flow_stop(f);
+}
+
+TEST(pop_peek, begins_with_the_retries_one_time_in_five)
+{
+    struct flow *f = start(NULL, 1);
+    send_some(f, 0, 0, 1);
+    make_retries(f, 1);
+    send_some(f, 0, 1, 1);
+    int retries = 0;
+    for (int i = 0; i < 100; i++) retries += peek_with(f, -1, 1).ends_with_retry;
+    assert_in_range(retries, 8, 35);
+    flow_stop(f);
+}
+
+TEST(pop_peek, skips_expired_messages_and_keeps_to_the_size_of_a_reply)
+{
+    struct flow *f = start(NULL, 1);
+    delivery_send_sized(f, 0, 20000, 5);
+    delivery_commit(f, "G", "T", 0, 1);
+    flow_make_topic_with(f, "T", 1, "+reserve.bytes=40000");
+    sim_run_for(f->sim, 25000);
+    EXPECT_EQ(peek_with(f, 0, 32).count, 2);
+    delivery_configure(f, "maxTransferBytesOnMessageInMemory=1000");
+    EXPECT_EQ(pop_once(f).count, 1);
+    delivery_send_sized(f, 0, 20000, 1);
+    EXPECT_EQ(peek_with(f, 0, 32).count, 1);
     flow_stop(f);
 }
 
@@ -859,7 +882,7 @@ TEST(pop, a_burst_in_the_revive_queue_is_read_to_its_end)
     f->stays_warm = true;
     send_some(f, 0, 0, POPS * POPPED_MAX);
     for (int i = 0; i < POPS; i++) {
-        struct popped p = pop_for(f, 5000);
+        struct popped p = pop_invisible_for(f, 5000);
         EXPECT_EQ(p.count, POPPED_MAX);
         for (size_t k = i == 0; k < p.count; k++) EXPECT_EQ(pop_ack(f, "G", &p.messages[k]), RESPONSE_SUCCESS);
     }
@@ -881,7 +904,7 @@ TEST(pop, a_message_returns_if_its_acknowledgement_fails_just_as_its_pop_expires
     struct flow *f = start(NULL, 1);
     f->stays_warm = true;
     send_some(f, 0, 0, 2);
-    struct popped first = pop_for(f, 5000);
+    struct popped first = pop_invisible_for(f, 5000);
     sim_run_for(f->sim, 4900);
     sim_process_freeze(f->process, true);
     sim_run_for(f->sim, 200);

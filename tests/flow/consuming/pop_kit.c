@@ -111,6 +111,24 @@ struct popped pop_once(struct flow *f)
     return pop_with(f, &h);
 }
 
+struct popped pop_invisible_for(struct flow *f, int64_t invisible_ms)
+{
+    struct pop_header h = pop_fields(f);
+    h.invisible_time = invisible_ms;
+    return pop_with(f, &h);
+}
+
+struct pop_header pop_fields_in_order(struct flow *f, const char *attempt_id, bool by_groups)
+{
+    struct pop_header h = pop_fields(f);
+    h.attempt_id = slice_text(attempt_id);
+    h.order = true;
+    header_set(&h, pop, order);
+    h.group_order = by_groups;
+    if (by_groups) header_set(&h, pop, group_order);
+    return h;
+}
+
 int32_t pop_ack_remark(struct flow *f, const char *group, const struct popped_message *m, char *remark)
 {
     struct buf handle = BUF_EMPTY;

@@ -29,6 +29,10 @@ struct popped {
 struct pop_header pop_fields(struct flow *f);
 struct popped pop_with(struct flow *f, const struct pop_header *h);
 struct popped pop_once(struct flow *f);
+/* As pop_once(), with another invisible time. */
+struct popped pop_invisible_for(struct flow *f, int64_t invisible_ms);
+/* As pop_fields(), for a pop in the order of the queue or of each message group. */
+struct pop_header pop_fields_in_order(struct flow *f, const char *attempt_id, bool by_groups);
 /* Begins one; popped_by() takes its answer. */
 int32_t pop_begin_by(struct flow *f, struct caller *c, const struct pop_header *h);
 struct popped popped_by(struct flow *f, struct caller *c, const struct pop_header *h, int32_t opaque, int64_t limit_ms);

@@ -1,11 +1,16 @@
 /* Transactions: half messages, how they end, and producers that are asked. */
 #include "flow/flow.h"
 
+#include "broker/transaction/half_message.h"
+#include "broker/write_gate.h"
 #include "codec/body/body_transaction.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "flow/security/access_kit.h"
+#include "flow/sending/delivery_kit.h"
+#include "store/try_read.h"
 
 #include <stdio.h>
 
@@ -1046,5 +1051,163 @@ TEST(transaction, a_start_restores_more_open_ones_than_one_iteration_reads)
     EXPECT_EQ(end(f, &last, COMMIT), RESPONSE_SUCCESS);
     EXPECT_EQ(open_halves(f), OPEN - 1);
     EXPECT_EQ(messages_in(f, "T"), 1);
+    flow_stop(f);
+}
+
+/* --- op records, and what a start makes of them --- */
+
+TEST(transaction, an_end_behind_an_open_one_outlasts_a_failed_write_and_several_starts)
+{
+    struct flow *f = start(NULL);
+    prepare(f, "", "open");
+    struct prepared ended = prepare(f, "", "rolled back");
+    end_oneway(f, &ended, ROLLBACK);
+    sim_run_for(f->sim, 2900);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    sim_run_for(f->sim, 500);
+    sim_fs_heal(f->disk);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(messages_in(f, OP_TOPIC), 1);
+    for (int starts = 0; starts < 2; starts++) {
+        flow_restart(f);
+        sim_run_for(f->sim, 100);
+        EXPECT_EQ(open_halves(f), 1);
+    }
+    flow_stop(f);
+}
+
+TEST(transaction, one_that_was_given_up_right_before_a_crash_is_not_given_up_again)
+{
+    struct flow *f = DELIVERY_START(1, "transactionCheckMax=1", "transactionCheckInterval=10000", "transactionOpBatchInterval=600000");
+    prepare(f, "", "x");
+    sim_run_for(f->sim, 15000);
+    EXPECT(!topics_find(f->broker->topics, SLICE(GIVEN_UP_TOPIC)));
+    delivery_await(f, GIVEN_UP_TOPIC, 1, 10000);
+    sim_run_for(f->sim, 1000);
+    flow_crash(f);
+    sim_run_for(f->sim, 25000);
+    EXPECT_EQ(open_halves(f), 0);
+    EXPECT_EQ(messages_in(f, GIVEN_UP_TOPIC), 1);
+    flow_stop(f);
+}
+
+TEST(transaction, a_check_goes_out_although_the_sync_of_its_copy_times_out)
+{
+    struct flow *f = DELIVERY_START(1, "flushDiskType=SYNC_FLUSH", "syncFlushTimeout=200", "transactionCheckInterval=10000");
+    f->stays_warm = true;
+    produce_as(f, f->caller, "c1");
+    struct prepared p = prepare(f, "", "x");
+    sim_run_for(f->sim, 9000);
+    sim_process_delay_work(f->process, 1000);
+    struct asked q = next_question(f, f->caller, 5000);
+    EXPECT(q.came);
+    assert_string_equal(q.half.key, p.key);
+    sim_process_delay_work(f->process, 0);
+    sim_run_for(f->sim, 3000);
+    flow_stop(f);
+}
+
+static void expect_stored(void *ctx, err_t e)
+{
+    (void)ctx;
+    EXPECT_OK(e);
+}
+
+/* A Java broker's copy counts the check, but does not name the first half message. */
+static void store_java_copy(void *flow)
+{
+    struct flow *f = flow;
+    struct pinned record;
+    struct message first, copy;
+    struct buf text = BUF_EMPTY;
+    EXPECT(store_try_record_at(f->broker->store, 0, &record));
+    EXPECT_EQ(record_read(record.bytes, &first), RECORD_WHOLE);
+    half_put_back(&first, -1, 1, &text, &copy);
+    EXPECT_OK(write_gate_append_followup(f->broker, &copy, expect_stored, NULL, &(struct appended){0}));
+    pin_release(&record);
+    buf_done(&text);
+}
+
+TEST(transaction, one_that_a_java_broker_has_copied_is_not_reported_as_rolled_back)
+{
+    char remark[512];
+    struct flow *f = start(NULL);
+    f->stays_warm = true;
+    struct prepared p = prepare(f, "", "x");
+    sim_call(f->loop, store_java_copy, f);
+    EXPECT_EQ(end(f, &p, ROLLBACK), RESPONSE_SUCCESS);   /* Java writes an op record for the original. */
+    flow_restart(f);
+    struct end_transaction_header h = end_fields(&p, COMMIT);
+    EXPECT(end_header(f, &h, remark) != RESPONSE_SUCCESS);
+    EXPECT(strstr(remark, "may still be open as a copy"));
+    EXPECT_EQ(open_halves(f), 1);
+    flow_stop(f);
+}
+
+TEST(transaction, each_page_of_a_list_counts_all_and_a_new_list_begins_at_the_first)
+{
+    struct flow *f = start(NULL);
+    for (int i = 0; i < 5; i++) prepare(f, "", "x");
+    struct open_transactions_header h = {.max_num = 2};
+    header_set(&h, open_transactions, max_num);
+    header_set(&h, open_transactions, from_offset);
+    for (int page = 0; page < 3; page++) {
+        h.from_offset = page == 1 ? 2 : 0;
+        struct open_transactions list = list_open(f, &h);
+        EXPECT_EQ(list.open, 5);
+        EXPECT_EQ(list.rows.items[0].queue_offset, h.from_offset);
+    }
+    flow_stop(f);
+}
+
+TEST(transaction, a_start_passes_half_messages_that_are_gone_with_their_log_file)
+{
+    struct flow *f = DELIVERY_START(1, "mappedFileSizeCommitLog=65536", "cleanResourceInterval=1000", "transactionCheckInterval=600000");
+    struct prepared ended = prepare(f, "", "x");
+    EXPECT_EQ(end(f, &ended, ROLLBACK), RESPONSE_SUCCESS);
+    delivery_send_sized(f, 0, 40000, 3);
+    sim_fs_set_used(f->disk, 87);
+    sim_run_for(f->sim, 15000);
+    EXPECT(store_log_min(f->broker->store) > 0);
+    prepare(f, "", "open");
+    flow_crash(f);
+    sim_run_for(f->sim, 100);
+    EXPECT_EQ(open_halves(f), 1);
+    flow_stop(f);
+}
+
+TEST(transaction, each_of_three_producers_gets_one_of_three_checks)
+{
+    static const char *const ids[] = {"c1", "c2", "c3"};
+    struct flow *f = start(NULL);
+    struct caller *producers[3];
+    for (int i = 0; i < 3; i++) {
+        producers[i] = flow_caller(f);
+        produce_as(f, producers[i], ids[i]);
+        prepare(f, "", "x");
+    }
+    sim_run_for(f->sim, 35000);
+    for (int i = 0; i < 3; i++) {
+        EXPECT(next_question(f, producers[i], 10).came);
+        caller_close(producers[i]);
+    }
+    flow_stop(f);
+}
+
+TEST(transaction, a_user_with_rights_on_one_topic_gets_only_its_counts_of_transactions_and_timers)
+{
+    struct flow *f = access_start(NULL);
+    struct open_transactions list;
+    access_add_entry(f, "writer", "Allow", "Topic:mine", "Get");
+    for (int i = 0; i < 2; i++) {
+        access_send(f, "root", i ? "mine" : "theirs", "TRAN_MSG\1true\2PGROUP\1P\2");
+        access_send(f, "root", i ? "mine" : "theirs", "TIMER_DELAY_SEC\001600\2");
+    }
+    sim_run_for(f->sim, 100);
+    struct slice body = access_ask(f, "writer", REQUEST_GET_OPEN_TRANSACTIONS, "", "topic=mine")->body;
+    EXPECT_OK(bean_decode(&open_transactions_bean, body, &f->arena, "list", &list));
+    EXPECT_EQ(list.open, 1);
+    body = access_ask(f, "writer", REQUEST_GET_TIMER_METRICS, "", "skylarkVisibleOnly=true")->body;
+    EXPECT(access_contains(body, "\"mine\"") && !access_contains(body, "\"theirs\""));
     flow_stop(f);
 }

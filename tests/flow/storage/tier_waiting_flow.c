@@ -3,6 +3,7 @@
 #include "broker/state.h"
 #include "flow/consuming/pop_kit.h"
 #include "flow/drain/drain_kit.h"
+#include "flow/sending/delivery_kit.h"
 #include "flow/storage/tier_kit.h"
 #include "store/tier.h"
 
@@ -418,5 +419,95 @@ TEST(tier_waiting, a_timer_that_a_drain_has_left_can_be_recalled)
     EXPECT_EQ(recall(f, &moved), RESPONSE_ILLEGAL_OPERATION);
     sim_run_for(f->sim, WAIT_MS);
     EXPECT_EQ(pair_bodies(f, "Timer").n, 0);
+    stop(f);
+}
+
+TEST(tier_waiting, unsaved_deliveries_hold_their_log_file_and_so_outlast_a_kill)
+{
+    static const char *const keys[] = {TIER_SETTINGS, "flushDelayOffsetInterval=600000",
+                                       "timerFlushIntervalMs=600000", NULL};
+    static const char *const waits[] = {"DELAY=1", "TIMER_DELAY_SEC=1"};
+    for (int i = 0; i < 2; i++) {
+        struct flow *f = start(keys);
+        EXPECT_EQ(flow_send(f, "T", 0, waits[i], "x").code, 0);
+        sim_run_for(f->sim, MARGIN_MS);
+        tiered_fill(f);
+        sim_run_for(f->sim, 5 * (int64_t)MARGIN_MS);
+        struct slice saved = sim_fs_peek(f->disk, "/store/config/delayOffset.json");
+        EXPECT_EQ(text_contains(saved, "\t1:1"), i == 0);
+        flow_crash(f);
+        sim_run_for(f->sim, MARGIN_MS);
+        EXPECT_EQ(delivery_count(f, "T"), 1);
+        stop(f);
+    }
+}
+
+TEST(tier_waiting, a_clean_stop_while_an_object_is_lost_gives_up_none_of_its_messages)
+{
+    struct flow *f = start(settings);
+    struct fake_bucket *aside = fake_bucket_new(1);
+    EXPECT_EQ(flow_send(f, "Level", 0, "DELAY=1", "lost").code, 0);
+    tiered_push_out(f);
+    move_objects(tiered_link.bucket, aside, "/segments/00000000000000000000-");
+    delivery_log_begin();
+    for (int starts = 0; starts < 2; starts++) {
+        flow_restart(f);
+        sim_run_for(f->sim, WAIT_MS);
+    }
+    EXPECT_EQ(delivery_log_count("delay.object_lost"), 2);
+    move_objects(aside, tiered_link.bucket, "");
+    delivery_await(f, "Level", 1, WAIT_MS);
+    EXPECT_EQ(delivery_log_count("delay.not_delivered"), 0);
+    delivery_log_end();
+    fake_bucket_free(aside);
+    stop(f);
+}
+
+TEST(tier_waiting, an_outage_is_not_taken_for_a_lost_object)
+{
+    struct flow *f = start(settings);
+    EXPECT_EQ(flow_send(f, "Level", 0, "DELAY=1", "x").code, 0);
+    tiered_push_out(f);
+    tiered_link.is_down = true;
+    delivery_log_begin();
+    sim_run_for(f->sim, WAIT_MS + 5 * MARGIN_MS);
+    EXPECT_EQ(delivery_log_count("delay.object_lost"), 0);
+    delivery_log_end();
+    tiered_link.is_down = false;
+    delivery_await(f, "Level", 1, WAIT_MS);
+    stop(f);
+}
+
+TEST(tier_waiting, a_pop_that_needs_the_tier_fails_during_an_outage)
+{
+    struct flow *f = start(settings);
+    flow_send(f, "T", 0, "", "x");
+    tiered_push_out(f);
+    tiered_link.is_down = true;
+    EXPECT_EQ(pop_once(f).code, RESPONSE_SERVICE_NOT_AVAILABLE);
+    stop(f);
+}
+
+TEST(tier_waiting, more_expired_pops_than_may_read_the_tier_at_once_all_return)
+{
+    enum { POPS = 70 };
+    struct flow *f = start(settings);
+    for (int i = 0; i < POPS; i++) {
+        flow_send(f, "T", 0, "", "x");
+        EXPECT_EQ(pop_invisible_for(f, WAIT_MS).count, 1);
+    }
+    tiered_push_out(f);
+    tiered_link.delay_ms = 600;
+    delivery_await(f, "%RETRY%G_T", POPS, WAIT_MS + MARGIN_MS);
+    stop(f);
+}
+
+TEST(tier_waiting, a_shorter_local_time_takes_nothing_that_the_tier_keeps)
+{
+    struct flow *f = start(NULL);
+    struct answer *a = caller_call(f->caller, REQUEST_PREVIEW_BROKER_CONFIG, NULL, NULL,
+                                   SLICE("{\"settings\":\"fileReservedTime=1\"}"));
+    EXPECT(text_contains(a->frame.body, "\"keepsLess\":false"));
+    answer_free(a);
     stop(f);
 }
