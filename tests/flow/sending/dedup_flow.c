@@ -1,5 +1,6 @@
 /* Topics with dedup.window. */
 #include "base/memory_budget.h"
+#include "broker/dedup/drops.h"
 #include "broker/dedup/state.h"
 #include "codec/batch_places.h"
 #include "flow/drain/drain_kit.h"
@@ -495,7 +496,8 @@ TEST(dedup, no_send_overtakes_a_batch_that_waits_for_a_disk_read)
     flow_stop(f);
 }
 
-TEST(dedup, what_a_waiting_batch_has_found_ends_with_its_topic)
+/* Leaves the first copies of "a" and "b" far apart on the disk, and only "a" in memory. */
+static struct flow *start_with_cold_copy(void)
 {
     static char filler[1 << 20];
     struct flow *f = start_with_window("mappedFileSizeCommitLog=16777216");
@@ -506,7 +508,13 @@ TEST(dedup, what_a_waiting_batch_has_found_ends_with_its_topic)
     flow_crash(f);
     sim_run_for(f->sim, 3000);
     flow_evict(f);
-    send_letters(f, "T", "a"); /* Only "b" stays cold. */
+    send_letters(f, "T", "a");
+    return f;
+}
+
+TEST(dedup, what_a_waiting_batch_has_found_ends_with_its_topic)
+{
+    struct flow *f = start_with_cold_copy();
     sim_process_delay_work(f->process, 2000);
     int32_t batch = begin_letters(f, "ab");
     EXPECT_EQ(reply_code(f, batch, 20), -1);
@@ -663,5 +671,138 @@ TEST(dedup, an_unreadable_log_shortens_the_reported_window_and_stops_no_send)
     expect_repeated(f, "UNIQ_KEY=b", send_new(f, "UNIQ_KEY=b", "x"));
     flow_restart(f);
     expect_repeated(f, "UNIQ_KEY=a", old);
+    flow_stop(f);
+}
+
+TEST(dedup, a_drop_is_found_by_its_topic_and_id_and_a_long_id_is_cut_between_characters)
+{
+    char properties[120];
+    struct flow *f = start_with_window(NULL);
+    flow_make_topic_with(f, "U", 1, WINDOW);
+    snprintf(properties, sizeof properties, "UNIQ_KEY=%078d\xC3\xA9-end", 0);
+    send_new(f, properties, "x");
+    EXPECT_EQ(flow_send(f, "T", 0, properties, "x").code, 0);
+    expect_repeated(f, "UNIQ_KEY=b", send_new(f, "UNIQ_KEY=b", "x"));
+    const struct dedup_drop *drop =
+        dedup_drops_find(f->broker, SLICE("T"), slice_text(properties + strlen("UNIQ_KEY=")));
+    EXPECT(drop);
+    EXPECT_EQ(strlen(drop->message_id), 78);
+    assert_string_equal(dedup_drops_find(f->broker, SLICE("T"), SLICE(""))->message_id, "b");
+    EXPECT(!dedup_drops_find(f->broker, SLICE("T"), SLICE("c")));
+    EXPECT(!dedup_drops_find(f->broker, SLICE("U"), SLICE("b")));
+    flow_stop(f);
+}
+
+TEST(dedup, a_client_is_named_for_an_hour_after_its_third_retry_of_one_id)
+{
+    char client[ADDR_TEXT_MAX];
+    struct flow *f = start_with_window(NULL);
+    const struct dedup_repeater *repeater =
+        &dedup_find_topic(f->broker, SLICE("T"))->dropped_repeats;
+    struct sent first = send_new(f, "UNIQ_KEY=a", "x");
+    for (int retries = 1; retries <= 3; retries++) {
+        expect_repeated(f, "UNIQ_KEY=a", first);
+        EXPECT_EQ(dedup_repeater_format(f->broker, repeater, client) != NULL, retries == 3);
+    }
+    sim_run_for(f->sim, 3601000);
+    EXPECT(!dedup_repeater_format(f->broker, repeater, client));
+    flow_stop(f);
+}
+
+TEST(dedup, a_transactional_message_and_a_plain_one_are_never_the_same)
+{
+    struct flow *f = start_with_window(NULL);
+    send_new(f, "PGROUP=P;UNIQ_KEY=a", "x");
+    EXPECT_EQ(end_transaction(f, send_new(f, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
+    send_new(f, "PGROUP=P;UNIQ_KEY=a", "x");
+    EXPECT_EQ(count_stored(f), 3);
+    flow_stop(f);
+}
+
+TEST(dedup, a_start_with_a_short_log_holds_a_retry_only_for_its_reads)
+{
+    struct flow *f = start_with_window(NULL);
+    f->stays_warm = true;
+    send_new(f, "UNIQ_KEY=a", "x");
+    flow_crash(f);
+    EXPECT_EQ(reply_code(f, begin_send(f, 0, "UNIQ_KEY=a", "x"), 100), 0);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
+TEST(dedup, a_waiting_batch_does_not_read_a_first_copy_twice)
+{
+    enum { READ_MS = 1000 };
+    struct flow *f = start_with_cold_copy();
+    sim_process_delay_work(f->process, READ_MS);
+    int32_t batch = begin_letters(f, "ab");
+    EXPECT_EQ(reply_code(f, batch, 20), -1);
+    sim_fs_evict(f->disk, "/store/commitlog");
+    EXPECT_EQ(reply_code(f, batch, READ_MS + READ_MS / 2), 0);
+    sim_process_delay_work(f->process, 0);
+    sim_run_for(f->sim, 3000);
+    EXPECT_TEXT(pair_bodies(f, "T"), "b a");
+    flow_stop(f);
+}
+
+TEST(dedup, a_one_way_send_is_stored_if_its_first_copy_is_not_in_memory)
+{
+    struct flow *f = start_with_cold_copy();
+    struct send_header h = flow_send_fields("T", 0);
+    h.properties = flow_properties("UNIQ_KEY=b");
+    caller_oneway(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("b"));
+    sim_run_for(f->sim, 100);
+    EXPECT_TEXT(pair_bodies(f, "T"), "b a b");
+    flow_stop(f);
+}
+
+TEST(dedup, a_retry_is_acknowledged_right_after_the_sync_of_its_first_copy)
+{
+    struct flow *f = start_with_window("flushDiskType=SYNC_FLUSH");
+    f->stays_warm = true;
+    send_new(f, "UNIQ_KEY=earlier", "x");
+    sim_run_for(f->sim, 5000);
+    sim_process_delay_work(f->process, 500);
+    begin_send(f, 0, "UNIQ_KEY=a", "x");
+    int32_t retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
+    EXPECT_EQ(reply_code(f, retry, 400), -1);
+    sim_process_delay_work(f->process, 0);
+    EXPECT_EQ(reply_code(f, retry, 300), 0);
+    EXPECT_EQ(count_stored(f), 2);
+    sim_run_for(f->sim, 1000);
+    flow_stop(f);
+}
+
+TEST(dedup, a_retry_that_waits_behind_a_failed_write_is_answered_at_once)
+{
+    struct flow *f = start_with_window(NULL);
+    f->stays_warm = true;
+    send_new(f, "UNIQ_KEY=earlier", "x");
+    sim_run_for(f->sim, 5000);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    sim_process_freeze(f->process, true);
+    begin_send(f, 0, "UNIQ_KEY=a", "x");
+    int32_t retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
+    sim_run_for(f->sim, 50);
+    sim_process_freeze(f->process, false);
+    EXPECT(reply_code(f, retry, 500) > RESPONSE_SUCCESS);
+    sim_fs_heal(f->disk);
+    flow_stop(f);
+}
+
+TEST(dedup, an_eviction_takes_only_a_small_part_of_a_small_table)
+{
+    enum { LIMIT_BYTES = 100000, BUDGET_PARTS = 8 };
+    struct flow *f = start_with_window(NULL);
+    struct dedup_topic *topic = dedup_find_topic(f->broker, SLICE("T"));
+    uint32_t now_s = (uint32_t)(tasks_wall_ms(f->broker->tasks) / 1000);
+    size_t added = 0;
+    memory_budget_set((int64_t)LIMIT_BYTES * BUDGET_PARTS);
+    for (; !topic->evictions; added++) {
+        dedup_index_add(feature_dedup(f->broker)->index, topic, random_u64(sim_random(f->sim)), 0,
+                        now_s);
+    }
+    memory_budget_set(0);
+    assert_in_range(topic->table.count, added / 2, added - 1);
     flow_stop(f);
 }

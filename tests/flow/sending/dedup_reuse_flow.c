@@ -298,6 +298,33 @@ TEST(dedup_reuse, two_half_messages_of_one_send_are_delivered_once)
     }
 }
 
+TEST(dedup_reuse, two_half_messages_of_one_connection_are_one_send_only_after_a_late_reply)
+{
+    for (int was_late = 0; was_late < 2; was_late++) {
+        struct flow *f = start_with_window("flushDiskType=SYNC_FLUSH");
+        sim_process_delay_work(f->process, was_late ? 1200 : 0);
+        struct sent first = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
+        sim_process_delay_work(f->process, 0);
+        sim_run_for(f->sim, 70000);
+        EXPECT_EQ(end_transaction(f, send_as_java(f, 67000, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
+        EXPECT_EQ(answer_check(f, first, COMMIT), 0);
+        EXPECT_EQ(count_stored(f), 2 - was_late);
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, each_open_connection_counts_as_having_received_its_reply)
+{
+    struct flow *f = start_with_window(NULL);
+    struct caller *other = flow_caller(f);
+    EXPECT_EQ(send_as_java(f, 0, "UNIQ_KEY=earlier", "x").code, 0);
+    answer_free(caller_reply(other, begin_tick(other, 0), 1000));
+    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 1), 1000), 0);
+    EXPECT_EQ(count_stored(f), 3);
+    caller_close(other);
+    flow_stop(f);
+}
+
 /* Sends to T, with the user's properties of `m`, and with `more`. */
 static struct sent send_copy(struct flow *f, const struct message *m, const char *more,
                              const char *body)
