@@ -2,6 +2,7 @@
 
 #include "broker/broker.h"
 #include "codec/stored/record.h"
+#include "failover/controller/controlled.h"
 #include "failover/failover.h"
 #include "namesrv/namesrv.h"
 #include "rpc/rpc.h"
@@ -145,8 +146,13 @@ static void start_server(void *ctx)
 {
     struct host *h = ctx;
     struct broker_options o = broker_options_of(h);
-    err_t e = h->group->options.single ? broker_new(&o, &h->single)
-                                       : failover_new(&o, NULL, &h->failover);
+    err_t e;
+    if (h->group->options.controller_addr)
+        e = controlled_new(&o, &h->controlled);
+    else if (h->group->options.single)
+        e = broker_new(&o, &h->single);
+    else
+        e = failover_new(&o, NULL, &h->failover);
     if (h->disk_failing)
         err_free(e);
     else
@@ -157,7 +163,10 @@ void host_start(struct host *h)
 {
     if (h->process || h->group->is_switched_off) return;
     begin_process(h);
-    if (!h->group->options.single) {
+    if (h->group->options.controller_addr) {
+        set(h, "enableControllerMode", "true");
+        set(h, "controllerAddr", h->group->options.controller_addr);
+    } else if (!h->group->options.single) {
         set(h, "etcdEndpoints", fake_etcd_endpoints(h->group->etcd));
         set_number(h, "replicaHandoverMillis", GROUP_HANDOVER_MS);
         if (h->zone) set(h, "brokerZone", h->zone);
@@ -189,6 +198,8 @@ static void free_server(void *ctx)
     struct host *h = ctx;
     if (h->failover) err_free(failover_free(h->failover));
     err_free(broker_free(h->single));
+    err_free(controlled_free(h->controlled));
+    h->controlled = NULL;
     h->failover = NULL;
     h->single = NULL;
 }
@@ -230,7 +241,7 @@ void host_cut_power(struct host *h, int64_t down_ms)
 static void exit_process(void *ctx)
 {
     struct host *h = ctx;
-    if (h->stopping && !h->failover && !h->single) end_process(h, false);
+    if (h->stopping && !h->failover && !h->single && !h->controlled) end_process(h, false);
 }
 
 /* Jobs that are under way get time to end, as they do when a real loop is freed. */
@@ -254,6 +265,8 @@ static void begin_stop(void *ctx)
     log_info("sim.stop host=%s", h->ip);
     if (h->single)
         broker_stop(h->single, on_stopped, h);
+    else if (h->controlled)
+        controlled_stop(h->controlled, on_stopped, h);
     else
         failover_stop(h->failover, on_stopped, h);
 }
