@@ -243,6 +243,144 @@ TEST(in_sync_set, a_replica_that_has_just_connected_is_the_last_choice_as_succes
     EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 2));
 }
 
+TEST(in_sync_set, a_loaded_record_is_a_change_only_if_its_set_has_other_members)
+{
+    begin(2, "12");
+    EXPECT(!in_sync_set_load(&set, &record));
+    record.members[1].in_sync = false;
+    record.members[2].in_sync = true;
+    EXPECT(in_sync_set_load(&set, &record));
+    group_add_member(&record, "")->in_sync = true;
+    EXPECT(in_sync_set_load(&set, &record));
+}
+
+TEST(in_sync_set, a_proposal_is_due_when_a_link_opens_or_closes)
+{
+    begin(2, "12");
+    struct peer *peer = in_sync_set_find(&set, 2);
+    struct replica_link link = {.id = 2, .offset = 200};
+    EXPECT(in_sync_set_note_link(&set, peer, &link));
+    EXPECT(!in_sync_set_note_link(&set, peer, &link));
+    EXPECT(in_sync_set_note_link(&set, peer, NULL));
+    EXPECT(!in_sync_set_note_link(&set, peer, NULL));
+}
+
+TEST(in_sync_set, a_follower_just_behind_is_waited_for_briefly_so_that_it_can_join)
+{
+    begin(1, "1");
+    struct peer *peer = in_sync_set_find(&set, 2);
+    EXPECT(in_sync_set_confirm(&set));
+    EXPECT_EQ(report(2, 150), 200);
+    EXPECT(!peer->joining);
+    peer->caught_up_ms = set.facts.now_ms - JOIN_LAG_MS - 1;
+    in_sync_set_update_joining(&set, peer, true);
+    EXPECT(!peer->joining);
+    peer->caught_up_ms++;
+    in_sync_set_update_joining(&set, peer, true);
+    EXPECT(peer->joining);
+
+    set.facts.durable = 300;
+    set.facts.now_ms += JOIN_LAG_MS;
+    EXPECT_EQ(report(2, 150), 200);
+    set.facts.now_ms++;
+    EXPECT_EQ(report(2, 150), 300);
+}
+
+TEST(in_sync_set, a_leader_at_the_address_of_a_later_member_replaces_its_entry)
+{
+    begin(1, "1");
+    memcpy(record.members[0].address, record.members[2].address, GROUP_ADDRESS_TEXT);
+    EXPECT_TEXT(propose(), "1");
+    EXPECT(group_member_by_id(&draft, 2) && !group_member_by_id(&draft, 3));
+}
+
+TEST(in_sync_set, a_provisional_leader_waits_for_other_members_even_if_one_copy_is_enough)
+{
+    for (int has_member = 0; has_member <= 1; has_member++) {
+        begin(1, has_member ? "12" : "1");
+        record.provisional.is_set = true;
+        load(&record);
+        set.elected_ms = set.facts.now_ms;
+        EXPECT_EQ(in_sync_set_awaits_members(&set), has_member);
+    }
+}
+
+/* --- slow followers --- */
+
+static struct peer *make_slow(int64_t id)
+{
+    struct peer *peer = in_sync_set_find(&set, id);
+    peer->pace.is_slow = true;
+    peer->pace.was_slow_ms = set.facts.now_ms;
+    return peer;
+}
+
+static void judge_after(int64_t ms, const struct pace *etcd)
+{
+    set.facts.now_ms += ms;
+    in_sync_set_judge_paces(&set, etcd);
+}
+
+TEST(in_sync_set, followers_may_lag_twice_as_long_if_several_are_in_the_set_and_all_are_slow)
+{
+    static const struct {
+        const char *in_sync;
+        int64_t max_behind_ms, limit_ms;
+    } rows[] = {
+        {"123", SEND_TIMEOUT_MS, SEND_TIMEOUT_MS},
+        {"123", SEND_TIMEOUT_MS - 1, SEND_TIMEOUT_MS / 2},
+        {"12", SEND_TIMEOUT_MS, SEND_TIMEOUT_MS / 2},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        begin(2, rows[i].in_sync);
+        set.facts.max_behind_ms = rows[i].max_behind_ms;
+        report(2, 150);
+        const struct peer *peer = make_slow(2);
+        make_slow(3);
+        set.facts.now_ms += rows[i].limit_ms;
+        EXPECT(!in_sync_set_is_lagging(&set, peer));
+        set.facts.now_ms++;
+        EXPECT(in_sync_set_is_lagging(&set, peer));
+    }
+}
+
+TEST(in_sync_set, a_follower_that_has_delayed_no_send_counts_as_slow_for_only_3_s)
+{
+    const struct pace etcd = {0};
+    begin(2, "12");
+    report(2, 200);
+    const struct peer *member = make_slow(2), *outsider = make_slow(3);
+    judge_after(2000, &etcd);
+    EXPECT(member->pace.is_slow && outsider->pace.is_slow);
+    judge_after(1000, &etcd);
+    EXPECT(member->pace.is_slow && !outsider->pace.is_slow);
+    judge_after(PACE_RECOVERY_MS - 3000, &etcd);
+    EXPECT(!member->pace.is_slow);
+}
+
+TEST(in_sync_set, the_silence_of_a_link_counts_as_a_delay_of_its_follower)
+{
+    begin(2, "12");
+    struct peer *peer = in_sync_set_find(&set, 2);
+    in_sync_set_note_link(&set, peer, &(struct replica_link){.id = 2, .silent_ms = 400});
+    judge_after(PACE_WINDOW_MS, &(struct pace){0});
+    EXPECT_EQ(peer->pace.delay_ms, 400);
+}
+
+TEST(in_sync_set, the_leaders_link_is_slow_if_all_followers_seem_slow_and_reach_etcd_sooner)
+{
+    const struct pace etcd = {.windows = {{500, true}, {500, true}, {500, true}}};
+    for (int64_t etcd_ms = 149; etcd_ms <= 150; etcd_ms++) {
+        begin(2, "123");
+        for (int64_t id = 2; id <= 3; id++) {
+            struct replica_link link = {.id = id, .is_registered = true, .etcd_ms = etcd_ms};
+            in_sync_set_note_link(&set, make_slow(id), &link);
+        }
+        judge_after(PACE_WINDOW_MS, &etcd);
+        EXPECT_EQ(set.has_slow_link, etcd_ms == 149);
+    }
+}
+
 /* Swaps reach etcd late, out of order or never, and the leader reads the outcome later still. */
 TEST(in_sync_set, every_member_in_etcd_has_all_that_is_confirmed)
 {

@@ -34,3 +34,62 @@ TEST(pace, a_follower_may_wait_twice_as_long_as_the_leader)
         if (!pace_waits_longer(since_ms - 1, &leader, NOW_MS)) fail_msg("row %zu is too lax", i);
     }
 }
+
+/* Ends the next window, and returns its delay; -1 if nothing was measured in it. */
+static int64_t end_window(struct pace *pace)
+{
+    int64_t end_ms = pace->window_ms + PACE_WINDOW_MS;
+    EXPECT(!pace_end_window(pace, end_ms - 1));
+    EXPECT(pace_end_window(pace, end_ms));
+    return pace->measured_ms == end_ms ? pace->delay_ms : -1;
+}
+
+TEST(pace, a_wait_lasts_until_the_replica_has_the_log_or_its_link_is_lost)
+{
+    struct pace pace = {0};
+    pace_note(&pace, 0, 100, 100);
+    pace_note(&pace, 50, 200, 200);
+    pace_note(&pace, 100, 200, 400);
+    EXPECT_EQ(end_window(&pace), 300);
+    pace_note(&pace, -1, 200, 1100);
+    EXPECT_EQ(end_window(&pace), 700);
+}
+
+TEST(pace, progress_without_a_wait_counts_as_no_delay_and_an_idle_log_as_no_measurement)
+{
+    struct pace pace = {0};
+    pace_note(&pace, 100, 100, 100);
+    EXPECT_EQ(end_window(&pace), 0);
+    pace_note(&pace, 100, 100, 1100);
+    EXPECT_EQ(end_window(&pace), -1);
+}
+
+static struct pace steady_pace(int64_t delay_ms)
+{
+    struct pace pace = {0};
+    for (int i = 0; i < 5; i++) {
+        pace_add(&pace, delay_ms);
+        end_window(&pace);
+    }
+    return pace;
+}
+
+TEST(pace, a_replica_is_slower_beyond_three_times_the_others_delay_and_50_ms)
+{
+    struct pace other = steady_pace(10), at_limit = steady_pace(80), slow = steady_pace(81);
+    EXPECT(!pace_is_slower(&at_limit, &other, false, NOW_MS));
+    EXPECT(pace_is_slower(&slow, &other, false, NOW_MS));
+}
+
+/* A delay that all replicas share may show on one of them first. */
+TEST(pace, a_replica_does_not_become_slow_while_the_other_has_just_slowed_down_too)
+{
+    struct pace slow = steady_pace(400), waiting = steady_pace(10), delayed = steady_pace(10);
+    pace_note(&waiting, 0, 100, NOW_MS - 200);
+    pace_add(&delayed, 200);
+    end_window(&delayed);
+    for (int stays = 0; stays <= 1; stays++) {
+        EXPECT_EQ(pace_is_slower(&slow, &waiting, stays, NOW_MS), stays);
+        EXPECT_EQ(pace_is_slower(&slow, &delayed, stays, NOW_MS), stays);
+    }
+}

@@ -1,4 +1,5 @@
 /* Tests the group record and the identity file. */
+#include "failover/group_lookup.h"
 #include "failover/identity.h"
 #include "failover/record.h"
 #include "kit/sim_fs.h"
@@ -157,4 +158,57 @@ TEST(group_record, after_a_stale_record_only_a_forced_election_changes_it)
     found.unclean_epoch = found.epoch;
     found.version = 1;
     EXPECT(!is_stale(history, &found));
+}
+
+TEST(group_record, a_token_has_32_lower_case_hex_digits)
+{
+    EXPECT(group_is_token(SLICE(TOKEN)));
+    EXPECT(!group_is_token(SLICE(TOKEN "0")));
+    EXPECT(!group_is_token(SLICE("0123456789abcdef0123456789abcdeF")));
+}
+
+static void expect_stale(const struct group_record *known, const struct group_record *found,
+                         const char *why)
+{
+    err_t e = group_check_history((struct group_history){known}, found);
+    EXPECT(e);
+    assert_string_equal(err_text(e), why);
+    EXPECT_ERR(e, ERR_REFUSED);
+}
+
+TEST(group_record, a_refusal_tells_an_older_record_from_one_of_another_history)
+{
+    struct group_record known = three_members(), older = known, forked = known;
+    older.version--;
+    expect_stale(&known, &older, "it has version 6, and this replica has seen 7");
+    forked.leader_id = 3;
+    expect_stale(&known, &forked, "it does not follow from the record that this replica knows");
+}
+
+TEST(group_lookup, lists_the_addresses_of_the_members_that_were_not_removed)
+{
+    struct group_record record = three_members();
+    struct buf value = BUF_EMPTY, addresses = BUF_EMPTY;
+    enum group_presence presence;
+    group_record_encode(&record, &value);
+    EXPECT_OK(group_lookup_decode(buf_slice(&value), &presence, &addresses));
+    EXPECT_EQ(presence, GROUP_RECORDED);
+    EXPECT_TEXT(buf_slice(&addresses), "mq2:10911,mq3:10911,");
+    buf_done(&value);
+    buf_done(&addresses);
+}
+
+TEST(group_lookup, a_store_has_joined_if_its_identity_names_a_group_or_is_corrupt)
+{
+    struct sim_fs *disk = sim_fs_new(1);
+    struct fs *fs = sim_fs_disk(disk);
+    EXPECT_OK(fs_make_durable_folder(fs, "/s"));
+    EXPECT(!group_lookup_has_joined(fs, "/s"));
+    EXPECT_OK(identity_save(fs, "/s", &(struct identity){.token = TOKEN}));
+    EXPECT(!group_lookup_has_joined(fs, "/s"));
+    EXPECT_OK(identity_save(fs, "/s", &(struct identity){TOKEN, TOKEN}));
+    EXPECT(group_lookup_has_joined(fs, "/s"));
+    EXPECT_OK(fs_put_file(fs, "/s/" IDENTITY_FILE, SLICE("x")));
+    EXPECT(group_lookup_has_joined(fs, "/s"));
+    sim_fs_free(disk);
 }

@@ -154,3 +154,13 @@ TEST(sync_set, a_member_that_the_minimum_needs_stays_unless_it_has_lost_data)
     report(START - 1);
     EXPECT_EQ(propose(), 1);
 }
+
+TEST(sync_set, a_member_that_is_gone_is_dropped_if_another_provides_the_minimum)
+{
+    begin(2, true);
+    load(2, true, true);
+    report(START);
+    EXPECT_EQ(sync_set_copies(&set), 2);
+    EXPECT_EQ(propose(), 2);
+    EXPECT_EQ(proposal.ids[1], 2);
+}
