@@ -302,3 +302,37 @@ TEST(confirm, a_closed_store_is_released_after_its_last_job)
     EXPECT_EQ(released, 1);
     store_fixture_free(f);
 }
+
+TEST(confirm, the_visible_offset_passes_records_without_a_queue_entry_and_stays_on_a_boundary)
+{
+    struct store_fixture *f = open_leader(STORE_FAILOVER, false);
+    struct message prepared = store_fixture_message("T", 0, "prepared");
+    struct appended first, last;
+    prepared.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    EXPECT_OK(store_fixture_try(f, &prepared, &first));
+    pair_append(f, "T", 0, 1);
+    EXPECT_OK(store_fixture_try(f, &prepared, &last));
+    pair_confirm(f, first.size + 1);
+    EXPECT_EQ(store_log_visible(f->store), first.size);
+    pair_confirm(f, last.log_offset + 1);
+    EXPECT_EQ(store_log_visible(f->store), last.log_offset);
+    pair_confirm(f, last.log_offset + last.size);
+    EXPECT_EQ(store_log_visible(f->store), last.log_offset + last.size);
+    store_fixture_free(f);
+}
+
+TEST(confirm, an_append_waits_for_the_configured_time_or_else_for_3_s)
+{
+    for (int64_t configured_ms = 0; configured_ms <= 500; configured_ms += 500) {
+        struct store_fixture *f = store_fixture_new(1);
+        f->options.replication = STORE_FAILOVER;
+        f->options.replica_timeout_ms = configured_ms;
+        store_fixture_open(f);
+        pair_append(f, "T", 0, 1);
+        fake_tasks_advance(&f->tasks, (configured_ms ? configured_ms : 3000) - 1);
+        EXPECT_EQ(f->failed, 0);
+        fake_tasks_advance(&f->tasks, 1);
+        EXPECT_EQ(f->failed, 1);
+        store_fixture_free(f);
+    }
+}

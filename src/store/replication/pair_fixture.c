@@ -1,5 +1,6 @@
 #include "store/replication/pair_fixture.h"
 
+#include "codec/stored/record.h"
 #include "store/log/segment.h"
 
 #include <inttypes.h>
@@ -201,4 +202,11 @@ void pair_flip(struct store_fixture *f, int64_t log_offset, uint8_t mask)
     int64_t in_file = log_offset % f->options.log_file_bytes;
     segment_path(path, "/store/commitlog", log_offset - in_file);
     sim_fs_flip(f->disk, path, in_file, mask);
+}
+
+const char *pair_long_topic(void)
+{
+    static char name[RECORD_TOPIC_MAX_V1 + 2] = "%RETRY%";
+    memset(name + strlen(name), 'G', sizeof name - 1 - strlen(name));
+    return name;
 }

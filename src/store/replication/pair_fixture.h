@@ -41,6 +41,9 @@ void pair_expect_prefix(struct pair p);
 void pair_expect_same_queue(struct pair p, const char *topic, int32_t queue_id);
 /* Returns how many records of the topic have that key. */
 size_t pair_count_key(struct store_fixture *f, const char *topic, const char *key);
+/* Returns a retry topic whose name is so long that its records have the second format. */
+const char *pair_long_topic(void);
+
 /* Flips bits of the log's byte at that offset, on the disk. */
 void pair_flip(struct store_fixture *f, int64_t log_offset, uint8_t mask);
 

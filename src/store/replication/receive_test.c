@@ -278,3 +278,108 @@ TEST(receive, reads_a_cold_log_through_a_fetch)
     pair_expect_same_queue(p, "T", 0);
     pair_free(p);
 }
+
+TEST(receive, copies_the_records_of_a_topic_with_a_long_name)
+{
+    struct pair p = pair_open(STORE_FAILOVER);
+    pair_append(p.leader, pair_long_topic(), 0, 2);
+    int64_t last = store_log_max(p.leader->store);
+    pair_append(p.leader, pair_long_topic(), 0, 1);
+    pair_synchronize(p);
+    pair_expect_same_queue(p, pair_long_topic(), 0);
+    EXPECT_EQ(store_last_record(p.leader->store), last);
+    pair_free(p);
+}
+
+TEST(receive, a_leader_reads_its_last_record_from_a_cold_disk_again_after_a_failure)
+{
+    struct pair p = pair_open(STORE_CLASSIC);
+    pair_append(p.leader, "T", 0, 2);
+    int64_t last = store_fixture_append(p.leader, "T", 0, "last").log_offset;
+    pair_checkpoint(p.leader);
+    store_fixture_evict(p.leader);
+    sim_fs_fail(p.leader->disk, SIM_READ, 1, false, ERR_IO);
+    EXPECT_EQ(store_last_record(p.leader->store), -1);
+    EXPECT_EQ(store_last_record(p.leader->store), last);
+    pair_free(p);
+}
+
+/* Appends a message of that size to queue 0 of "T", and returns its commit log offset. */
+static int64_t append_sized(struct store_fixture *f, size_t body_bytes)
+{
+    char body[PAIR_FILE_BYTES] = {0};
+    memset(body, 'x', body_bytes);
+    int64_t log_offset = store_fixture_append(f, "T", 0, body).log_offset;
+    fake_tasks_settle(&f->tasks);
+    return log_offset;
+}
+
+TEST(receive, a_replica_knows_its_last_record_without_the_disk_also_after_the_padding)
+{
+    struct pair p = pair_open(STORE_CLASSIC);
+    append_sized(p.leader, 100);
+    int64_t last = append_sized(p.leader, 5000);
+    append_sized(p.leader, 5000);
+    EXPECT_OK(pair_send_frame(p, PAIR_FILE_BYTES));
+    pair_checkpoint(p.replica);
+    store_fixture_evict(p.replica);
+    uint64_t reads = sim_fs_calls(p.replica->disk, SIM_READ);
+    EXPECT_EQ(store_last_record(p.replica->store), last);
+    EXPECT_EQ(sim_fs_calls(p.replica->disk, SIM_READ), reads);
+    pair_free(p);
+}
+
+TEST(receive, serves_each_record_that_follows_corrupt_bytes_even_if_it_spans_frames)
+{
+    enum { MAGIC = 5 };
+    struct pair p = pair_open(STORE_FAILOVER);
+    struct buf text = BUF_EMPTY;
+    for (int i = 0; i < 5; i++) {
+        int64_t at = append_sized(p.leader, 1000);
+        if (i % 2) pair_flip(p.leader, at + MAGIC, 1);
+    }
+    store_confirm(p.replica->store, store_log_max(p.leader->store));
+    pair_copy(p, 200);
+    for (int i = 0; i < 5; i++) {
+        EXPECT_EQ(store_fixture_read(p.replica, "T", 0, i, &text),
+                  i % 2 ? READ_MESSAGE_GONE : READ_FOUND);
+    }
+    buf_done(&text);
+    pair_free(p);
+}
+
+TEST(receive, a_corrupt_batch_at_the_end_of_a_queue_keeps_its_queue_offsets)
+{
+    struct pair p = pair_open(STORE_FAILOVER);
+    struct message batch = store_fixture_batch("B", 0, "batch", 5);
+    struct appended at;
+    for (int i = 0; i < 2; i++)
+        EXPECT_OK(store_fixture_try(p.leader, &batch, &at));
+    pair_append(p.leader, "Other", 0, 1);
+    pair_flip(p.leader, at.log_offset + RECORD_HEAD_BYTES, 1);
+    store_confirm(p.replica->store, store_log_max(p.leader->store));
+    pair_copy(p, 1000);
+    EXPECT_EQ(store_fixture_max(p.replica, "B", 0), 10);
+    pair_free(p);
+}
+
+TEST(receive, an_intact_copy_of_corrupt_bytes_that_a_failed_write_has_dropped_gets_its_entry)
+{
+    struct pair p = pair_open(STORE_FAILOVER);
+    pair_append(p.leader, "T", 0, 2);
+    int64_t bad = store_log_max(p.leader->store);
+    pair_append(p.leader, "T", 0, 1);
+    pair_flip(p.leader, bad + RECORD_HEAD_BYTES, 1);
+    store_confirm(p.replica->store, store_log_max(p.leader->store));
+    sim_fs_fail(p.replica->disk, SIM_WRITE, 1, true, ERR_IO);
+    EXPECT_OK(pair_send_frame(p, PAIR_FILE_BYTES));
+    fake_tasks_settle(&p.replica->tasks);
+
+    pair_flip(p.leader, bad + RECORD_HEAD_BYTES, 1);
+    sim_fs_heal(p.replica->disk);
+    pair_checkpoint(p.replica);
+    store_replicate_reset(p.replica->store);
+    pair_synchronize(p);
+    EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 3);
+    pair_free(p);
+}

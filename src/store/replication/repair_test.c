@@ -228,3 +228,64 @@ TEST(refetch, wrong_offsets_from_clients_take_bounded_room_and_keep_no_record_ou
     EXPECT_EQ(next_damage(p.leader).log_offset, entry_of(p.leader, 90).log_offset);
     pair_free(p);
 }
+
+TEST(refetch, a_record_that_keeps_becoming_corrupt_holds_readers_for_three_repairs)
+{
+    struct pair p = open_synchronized(5);
+    int64_t at = entry_of(p.leader, 2).log_offset;
+    for (int repairs = 0; repairs < 3; repairs++) {
+        pair_flip(p.leader, at + RECORD_HEAD_BYTES, 1);
+        EXPECT(reader_waits(p.leader, 2));
+        EXPECT_EQ(repair_from(p.leader, p.replica, at).records, 1);
+    }
+    pair_flip(p.leader, at + RECORD_HEAD_BYTES, 1);
+    EXPECT(!reader_waits(p.leader, 2));
+    pair_free(p);
+}
+
+/* The owner waits for an absent replica only if the damage is certain. */
+TEST(refetch, a_lookup_by_offset_is_certain_of_damage_only_where_a_record_has_left_traces)
+{
+    enum { LOG_OFFSET_AT = 35 };
+    static const struct {
+        int64_t flipped_at, asked_at;
+        bool is_certain;
+    } rows[] = {{MAGIC_AT, 0, true}, {LOG_OFFSET_AT, 0, true}, {MAGIC_AT, 1, false}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct pair p = open_synchronized(5);
+        struct pinned record;
+        int64_t at = entry_of(p.leader, 2).log_offset;
+        pair_flip(p.leader, at + rows[i].flipped_at, 1);
+        EXPECT_ERR(store_record_at(p.leader->store, at + rows[i].asked_at, &record),
+                   ERR_NOT_IN_MEMORY);
+        store_forget_cold(p.leader->store);
+        struct store_damage damage = next_damage(p.leader);
+        EXPECT_EQ(damage.log_offset, at + rows[i].asked_at);
+        EXPECT_EQ(damage.is_certain, rows[i].is_certain);
+        pair_free(p);
+    }
+}
+
+TEST(refetch, a_replica_stops_at_the_next_corrupt_record_after_a_repair_and_can_give_that_up)
+{
+    struct pair p = open_synchronized(2);
+    struct buf copy = BUF_EMPTY;
+    pair_append(p.leader, "T", 0, 4);
+    pair_confirm(p.leader, store_log_max(p.leader->store));
+    struct store_entry first = entry_of(p.leader, 2), second = entry_of(p.leader, 4);
+    pair_read_log(p.leader, first.log_offset, first.log_offset + first.size, &copy);
+    pair_flip(p.leader, first.log_offset + MAGIC_AT, 1);
+    pair_flip(p.leader, second.log_offset + MAGIC_AT, 1);
+    store_confirm(p.replica->store, store_log_max(p.leader->store));
+    pair_copy(p, 1000);
+
+    EXPECT_EQ(repair_with(p.replica, first.log_offset, buf_slice(&copy)).records, 1);
+    EXPECT_EQ(store_log_visible(p.replica->store), second.log_offset);
+    struct store_damage damage = next_damage(p.replica);
+    EXPECT(store_give_up_repair(p.replica->store, &damage));
+    fake_tasks_settle(&p.replica->tasks);
+    store_fixture_expect(p.replica, "T", 0, 2, "m2");
+    store_fixture_expect(p.replica, "T", 0, 5, "m5");
+    buf_done(&copy);
+    pair_free(p);
+}

@@ -126,7 +126,9 @@ TEST(replay, a_slave_restarts_the_queues_of_a_topic_that_was_created_again)
     store_delete_topic(p.leader->store, SLICE("T"));
     pair_append(p.leader, "T", 0, 3);
     pair_append(p.leader, "T", 1, 3);
+    store_fixture_listen(p.replica);
     pair_copy(p, 1 << 20);
+    store_fixture_expect_said(p.replica, "store.queue_restarted topic=\"T\" queue=0 from=50 to=0");
     for (int run = 0; run < 3; run++) {
         pair_expect_same_queue(p, "T", 0);
         pair_expect_same_queue(p, "T", 1);
@@ -262,5 +264,72 @@ TEST(replay, a_record_that_changes_before_its_confirmation_stops_the_replica_unt
     pair_synchronize(p);
     EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 3);
     pair_expect_same_queue(p, "T", 0);
+    pair_free(p);
+}
+
+TEST(replay, restarts_a_light_queue_while_the_queue_of_its_message_continues)
+{
+    struct pair p = pair_open(STORE_CLASSIC);
+    for (int i = 0; i < 3; i++) {
+        if (i == 2) store_delete_topic(p.leader->store, SLICE("%LMQ%a"));
+        append_message(p.leader, store_fixture_message("L", 0, "light"),
+                       "INNER_MULTI_DISPATCH\001%LMQ%a\002");
+    }
+    pair_copy(p, 1000);
+    EXPECT_EQ(store_fixture_max(p.replica, "L", 0), 3);
+    EXPECT_EQ(store_fixture_max(p.replica, "%LMQ%a", 0), 1);
+    pair_expect_same_queue(p, "%LMQ%a", 0);
+    pair_free(p);
+}
+
+TEST(replay, a_queue_without_messages_moves_only_forward)
+{
+    struct pair p = pair_open(STORE_CLASSIC);
+    static const struct {
+        int64_t asked, next;
+        bool moves;
+    } steps[] = {{20, 20, true}, {30, 30, true}, {30, 30, false}, {10, 30, false}};
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        struct store_queue_end end = {SLICE("T"), 0, steps[i].asked};
+        EXPECT_EQ(store_begin_queue(p.leader->store, &end), steps[i].moves);
+        EXPECT_OK(store_continue_queue(p.replica->store, &end));
+        EXPECT_EQ(store_fixture_max(p.leader, "T", 0), steps[i].next);
+        EXPECT_EQ(store_fixture_max(p.replica, "T", 0), steps[i].next);
+    }
+    pair_free(p);
+}
+
+TEST(replay, continues_with_the_first_record_after_a_bad_sector)
+{
+    enum { SECTOR_END = 4096 };
+    struct pair p = pair_open(STORE_FAILOVER);
+    int lost = 0;
+    for (; store_log_max(p.leader->store) < SECTOR_END; lost++)
+        pair_append(p.leader, pair_long_topic(), 0, 1);
+    pair_append(p.leader, pair_long_topic(), 0, 2);
+    pair_copy(p, 1000);
+    pair_checkpoint(p.replica);
+    sim_fs_add_bad_sector(p.replica->disk, "/store/commitlog/00000000000000000000", 0);
+    store_fixture_evict(p.replica);
+    pair_confirm(p.replica, store_log_max(p.leader->store));
+    pair_checkpoint(p.replica);
+    EXPECT_EQ(store_fixture_min(p.replica, pair_long_topic(), 0), lost);
+    EXPECT_EQ(store_fixture_max(p.replica, pair_long_topic(), 0), lost + 2);
+    pair_free(p);
+}
+
+TEST(replay, a_topic_that_was_deleted_after_the_checkpoint_stays_empty_after_a_crash)
+{
+    struct pair p = pair_open(STORE_FAILOVER);
+    pair_append(p.leader, "T", 0, 3);
+    pair_append(p.leader, "Other", 0, 1);
+    pair_synchronize(p);
+    store_delete_topic(p.replica->store, SLICE("T"));
+    fake_tasks_settle(&p.replica->tasks);
+    store_fixture_kill(p.replica);
+    store_fixture_open(p.replica);
+    pair_synchronize(p);
+    EXPECT_EQ(store_fixture_max(p.replica, "T", 0), 0);
+    pair_expect_same_queue(p, "Other", 0);
     pair_free(p);
 }

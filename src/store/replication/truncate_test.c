@@ -166,3 +166,31 @@ TEST(truncate, undoes_a_topic_deletion_above_the_offset_and_no_other)
     }
     pair_free(p);
 }
+
+TEST(truncate, of_two_truncations_before_an_open_the_lower_offset_holds)
+{
+    for (int is_lower_first = 0; is_lower_first < 2; is_lower_first++) {
+        int64_t lower, higher = 2 * PAIR_FILE_BYTES;
+        struct store_fixture *f = closed_store(1, true, &lower);
+        EXPECT_OK(truncate_to(f, is_lower_first ? lower : higher));
+        EXPECT_OK(truncate_to(f, is_lower_first ? higher : lower));
+        open_compacted(f);
+        expect_truncated(f, lower, KEPT);
+        store_fixture_free(f);
+    }
+}
+
+TEST(truncate, a_repetition_restores_the_size_of_a_file_that_a_crash_has_left_short)
+{
+    static const char path[] = "/store/commitlog/00000000000000008192";
+    int64_t offset;
+    struct store_fixture *f = closed_store(1, true, &offset);
+    struct file *file;
+    EXPECT_OK(truncate_to(f, offset));
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_WRITE, &file));
+    EXPECT_OK(file_set_size(file, offset - PAIR_FILE_BYTES));
+    file_close(file);
+    EXPECT_OK(truncate_to(f, offset));
+    EXPECT_EQ(sim_fs_peek(f->disk, path).n, PAIR_FILE_BYTES);
+    store_fixture_free(f);
+}
