@@ -496,6 +496,7 @@ room(broker
     pop/leases_test.c
     quota/bucket_test.c
     replicated/batch_test.c
+    replicated/state_files_test.c
     rules/backoff_test.c
     rules/output_test.c
     rules/spec_test.c

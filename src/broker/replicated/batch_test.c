@@ -1,9 +1,14 @@
 #include "broker/replicated/batch.h"
 
 #include "codec/bytes/delta.h"
+#include "broker/replicated/draft.h"
 #include "broker/replicated/timer_progress.h"
+#include "broker/replicated/topic_policies.h"
+#include "codec/dedup.h"
 #include "kit/test.h"
 #include "os/random.h"
+
+#include <stdlib.h>
 
 /* --- deltas --- */
 
@@ -225,5 +230,86 @@ TEST(batch, offset_changes_grow_in_place_and_outlast_an_unsound_batch)
     text.p[0] ^= 1;
     EXPECT(slice_eq(buf_slice(list), slice_of(text.p, n)));
     batch_reader_done(&r);
+    buf_done(&text);
+}
+
+TEST(batch, a_full_batch_may_follow_a_missing_record)
+{
+    struct batch_reader r = {0};
+    EXPECT_OK(feed_topics(&r, 0, true, "", "one"));
+    EXPECT_OK(feed_topics(&r, 5, true, "", "three"));
+    EXPECT(r.has_image);
+    EXPECT_EQ(state_image_bytes(&r.image), 5);
+    batch_reader_done(&r);
+    EXPECT_EQ(state_image_bytes(&r.image), 0);
+}
+
+/* --- drafts --- */
+
+TEST(state_draft, is_large_if_the_old_or_new_text_of_the_items_in_it_exceeds_1_mib)
+{
+    enum { MIB = 1 << 20 };
+    static const struct {
+        size_t before, after;
+        bool is_collected, is_full, is_large;
+    } rows[] = {
+        {MIB, MIB, true, false, false},  {MIB + 1, 1, true, false, true},
+        {1, MIB + 1, true, false, true}, {MIB + 1, 0, false, false, false},
+        {MIB + 1, 0, false, true, true},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct state_draft draft = {.full = rows[i].is_full};
+        draft.collected = rows[i].is_collected ? state_item_bit(TABLE_TOPICS) : 0;
+        draft.before.items[TABLE_TOPICS].n = rows[i].before;
+        draft.next.items[TABLE_TOPICS].n = rows[i].after;
+        EXPECT_EQ(state_draft_is_large(&draft), rows[i].is_large);
+    }
+}
+
+TEST(state_draft, has_only_the_items_whose_text_has_changed)
+{
+    struct state_draft draft = {.collected =
+                                    state_item_bit(TABLE_TOPICS) | state_item_bit(TABLE_GROUPS)};
+    buf_put_text(&draft.before.items[TABLE_TOPICS], "one");
+    buf_put_text(&draft.next.items[TABLE_TOPICS], "two");
+    buf_put_text(&draft.before.items[TABLE_GROUPS], "same");
+    buf_put_text(&draft.next.items[TABLE_GROUPS], "same");
+    state_draft_encode(&draft);
+    EXPECT_EQ(draft.changed, state_item_bit(TABLE_TOPICS));
+    EXPECT_EQ(draft.items_bytes, 3);
+    state_draft_done(&draft);
+    state_image_done(&draft.before);
+}
+
+TEST(state_draft, releases_snapshots_that_were_never_encoded)
+{
+    struct state_image image = {0};
+    struct state_draft draft = {0};
+    buf_put_text(&image.items[TABLE_TOPICS], "one");
+    state_image_share(&image, TABLE_TOPICS, &draft.snapshots[TABLE_TOPICS]);
+    state_draft_done(&draft);
+    EXPECT_EQ(snapshot_bytes(&draft.snapshots[TABLE_TOPICS]), 0);
+    state_image_done(&image);
+}
+
+/* --- topic policies --- */
+
+TEST(topic_policies, dedup_windows_are_capped_and_end_at_an_invalid_one)
+{
+    static const char *const topics[] = {"Usual", "Long", "Invalid", "Later"};
+    static const uint32_t seconds[] = {60, DEDUP_WINDOW_MAX_S + 1, 0, 60};
+    struct buf text = BUF_EMPTY;
+    struct map windows = MAP_EMPTY;
+    buf_put_counted(&text, SLICE(""));
+    buf_put_counted(&text, SLICE(""));
+    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++) {
+        buf_put_counted(&text, slice_text(topics[i]));
+        buf_put_be32(&text, seconds[i]);
+    }
+    topic_policies_list_windows(buf_slice(&text), &windows);
+    EXPECT_EQ(windows.count, 2);
+    EXPECT_EQ(*(int32_t *)map_get(&windows, SLICE("Usual")), 60);
+    EXPECT_EQ(*(int32_t *)map_get(&windows, SLICE("Long")), DEDUP_WINDOW_MAX_S);
+    map_done_with(&windows, free);
     buf_done(&text);
 }

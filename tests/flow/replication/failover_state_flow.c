@@ -2,12 +2,15 @@
 #include "flow/consuming/classes_kit.h"
 #include "flow/replication/failover_kit.h"
 
+#include "base/cursor.h"
 #include "broker/replicated/state_log.h"
+#include "broker/replicated/timer_progress.h"
 #include "codec/body/body_queue.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "store/replica.h"
+#include "timer/timer.h"
 
 #include <stdio.h>
 
@@ -195,6 +198,77 @@ TEST(failover_state, the_state_of_a_single_broker_founds_the_group)
     replicas_stop(replicas);
 }
 
+/* Returns a stopped broker with five waiting timer messages. */
+static struct flow *stop_with_timer_messages(void)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    for (int i = 0; i < 5; i++)
+        EXPECT_EQ(flow_send(f, "T", 0, "TIMER_DELAY_SEC=600", "m").code, RESPONSE_SUCCESS);
+    flow_free_broker(f);
+    return f;
+}
+
+TEST(failover_state, a_founder_adopts_its_timer_checkpoint_as_far_as_the_log_bears_it_out)
+{
+    enum { NOW = -1, LOG_END = -1 };
+    const int64_t read_ms = 1000;
+    const struct {
+        struct timer_check check;
+        int64_t read_ms, first_waiting, checked, log_offset;
+    } rows[] = {
+        {{read_ms, 0, 2, 4, .tick_ms = 1000, .log_offset = 100}, read_ms, 2, 4, 100},
+        {{0, 0, -1, -1, .log_offset = -1}, NOW, INT64_MAX, 0, LOG_END},
+        {{INT64_MAX, 0, 9, 9, .tick_ms = 1000, .log_offset = 1 << 30}, NOW, INT64_MAX, 5, LOG_END},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct flow *f = stop_with_timer_messages();
+        EXPECT_OK(timers_restart_at("/store", sim_fs_disk(f->disk), &rows[i].check));
+        struct replicas *replicas = replicas_found(f);
+        struct timer_progress progress;
+        int64_t now_ms = tasks_wall_ms(&f->loop->tasks), log_end = replicas->role.group_start;
+        EXPECT(timer_progress_decode(replicated_get(f->broker, TABLE_TIMER), &progress));
+        if (rows[i].read_ms == NOW)
+            assert_in_range(progress.read_ms, now_ms - 1100, now_ms);
+        else
+            EXPECT_EQ(progress.read_ms, rows[i].read_ms);
+        EXPECT_EQ(timer_ranges_next(&progress.ranges, 0), rows[i].first_waiting);
+        EXPECT_EQ(progress.checked, rows[i].checked);
+        EXPECT_EQ(progress.log_offset,
+                  rows[i].log_offset == LOG_END ? log_end : rows[i].log_offset);
+        timer_ranges_done(&progress.ranges);
+        replicas_stop(replicas);
+    }
+}
+
+TEST(failover_state, a_full_batch_of_several_small_records_is_replayed_from_its_first)
+{
+    struct replicas *replicas = start(SETTINGS("maxMessageSize=512"));
+    struct flow *f = replicas->flow;
+    struct state_log *log = f->broker->state_log;
+    sim_run_for(f->sim, OFFSETS_MS);
+    int64_t log_end = store_log_max(replicas->leader);
+    replicated_send_queue_ends(f->broker);
+    sim_run_for(f->sim, OFFSETS_MS);
+    EXPECT(log->flight.full && log->flight.parts >= state_image_bytes(&log->image) / 512);
+    EXPECT_EQ(log->flight.log_offset, log_end);
+    flow_make_topic(f, "After", 1);
+    EXPECT(!log->flight.full);
+    replicas_fail_over(replicas);
+    EXPECT(!replicated_was_outside(f->broker));
+    EXPECT(has_topic(f, "T") && has_topic(f, "After"));
+    replicas_stop(replicas);
+}
+
+TEST(failover_state, the_state_fits_log_files_that_are_smaller_than_itself)
+{
+    struct replicas *replicas = start(SETTINGS("mappedFileSizeCommitLog=4096"));
+    EXPECT(broker_state_bytes(replicas->flow->broker) > 4096);
+    replicas_fail_over(replicas);
+    EXPECT(has_topic(replicas->flow, "T"));
+    replicas_stop(replicas);
+}
+
 TEST(failover_state, an_unconfirmed_change_is_never_acknowledged_and_does_not_come_back)
 {
     struct replicas *replicas = start(NULL);
@@ -227,6 +301,18 @@ TEST(failover_state, a_closed_write_gate_refuses_changes_and_offsets_follow_late
     replicas_fail_over(replicas);
     EXPECT(has_topic(f, "T"));
     EXPECT_EQ(flow_offset(f, "G", "T", 0), 1);
+    replicas_stop(replicas);
+}
+
+TEST(failover_state, a_change_that_waits_fails_within_a_tick_when_the_write_gate_closes)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    replicas_cut(replicas);
+    int32_t creating = begin_create(f, "Waiting");
+    EXPECT_EQ(await(f, creating, STATE_TICK_MS), -1);
+    replicas->role.refusal = "too few replicas";
+    EXPECT_EQ(await(f, creating, STATE_TICK_MS + 10), RESPONSE_SERVICE_NOT_AVAILABLE);
     replicas_stop(replicas);
 }
 
@@ -516,6 +602,28 @@ TEST(failover_state, an_unconfirmed_deletion_loses_nothing)
     replicas_stop(replicas);
 }
 
+/* RP4 */
+TEST(failover_state,
+     a_topic_that_was_created_again_delivers_nothing_until_its_deletion_is_confirmed)
+{
+    static const int32_t reads[] = {REQUEST_PULL_MESSAGE, REQUEST_LITE_PULL_MESSAGE,
+                                    REQUEST_POP_MESSAGE, REQUEST_PEEK_MESSAGE};
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    struct get_topic_config_header topic = {.topic = SLICE("T")};
+    send_ok(f, "T", "old");
+    replicas_cut(replicas);
+    EXPECT_EQ(await(f, begin_delete(f, "T"), 10000), RESPONSE_SERVICE_NOT_AVAILABLE);
+    EXPECT_EQ(await(f, begin_create(f, "T"), 10000), RESPONSE_SERVICE_NOT_AVAILABLE);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++) {
+        EXPECT_EQ(flow_code(f, reads[i], &get_topic_config_kind, &topic, NULL, NULL),
+                  RESPONSE_SERVICE_NOT_AVAILABLE);
+    }
+    EXPECT_EQ(flow_code(f, REQUEST_GET_TOPIC_CONFIG, &get_topic_config_kind, &topic, NULL, NULL),
+              RESPONSE_SUCCESS);
+    replicas_stop(replicas);
+}
+
 /* A waiting retry outlives its retry topic, unlike the delayed messages of other topics. */
 TEST(failover_state, a_delivery_waits_for_the_deletion_of_its_topic)
 {
@@ -628,6 +736,19 @@ TEST(failover_state, a_follower_compacts_and_deletes_as_its_leader_does)
     replicas_stop(replicas);
 }
 
+TEST(failover_state, the_policies_for_followers_list_only_the_topics_with_a_rule)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    flow_make_topic_with(f, "Kept", 1, "+reserve.time=100");
+    struct cursor rows = {replicated_get(f->broker, TABLE_POLICIES)};
+    EXPECT_TEXT(cursor_counted(&rows), "Kept");
+    EXPECT_EQ(cursor_i64(&rows), 100 * INT64_C(3600000));
+    EXPECT_EQ(cursor_u8(&rows), false);
+    EXPECT_EQ(cursor_counted(&rows).n, 0);
+    replicas_stop(replicas);
+}
+
 /* --- outside the group --- */
 
 TEST(failover_state, a_followers_store_opens_alone_and_its_newer_files_found_a_group)
@@ -701,6 +822,45 @@ TEST(failover_state, no_request_reads_the_state_topic)
     EXPECT_EQ(pop_with(f, &pop).code, RESPONSE_TOPIC_NOT_EXIST);
     EXPECT(!reply_has(f, REQUEST_GET_ALL_TOPIC_CONFIG, NULL, NULL, STATE_TOPIC));
     replicas_stop(replicas);
+}
+
+static void put_record(const char *topic, struct slice body, int64_t log_offset, struct buf *out)
+{
+    struct message m = {.topic = slice_text(topic), .body = body};
+    struct addr host = {.port = FLOW_PORT};
+    struct record_place place = {.log_offset = log_offset, .store_host = &host};
+    size_t size = record_size(&m, place.store_host);
+    record_encode(&m, &place, size, buf_take(out, size));
+}
+
+static int32_t send_and_view(struct flow *f, struct buf *body, int64_t log_offset)
+{
+    struct send_header send = flow_send_fields("T", 0);
+    struct view_message_header view = {.offset = log_offset};
+    EXPECT_EQ(flow_send_header(f, REQUEST_SEND_MESSAGE, &send, buf_slice(body)).code, 0);
+    buf_done(body);
+    return flow_code(f, REQUEST_VIEW_MESSAGE_BY_ID, &view_message_kind, &view, NULL, NULL);
+}
+
+/* RP9: bytes in a body that look like a record could reach over a state record. */
+TEST(failover_state, no_request_gets_a_record_that_encloses_another_at_its_own_offset)
+{
+    struct flow *f = flow_start(NULL);
+    char long_topic[RECORD_TOPIC_MAX_V1 + 2] = {0};
+    struct buf inner = BUF_EMPTY, outer = BUF_EMPTY;
+    memset(long_topic, 'L', sizeof long_topic - 1);
+    flow_make_topic(f, "T", 1);
+    put_record("T", SLICE("a copy from elsewhere"), 12345, &outer);
+    EXPECT_EQ(send_and_view(f, &outer, store_log_max(f->broker->store)), RESPONSE_SUCCESS);
+
+    for (int is_long = 0; is_long <= 1; is_long++) {
+        int64_t at = store_log_max(f->broker->store) + RECORD_HEAD_BYTES;
+        put_record(is_long ? long_topic : "T", SLICE("m"), at + RECORD_HEAD_BYTES, &inner);
+        put_record("T", buf_slice(&inner), at, &outer);
+        buf_done(&inner);
+        EXPECT_EQ(send_and_view(f, &outer, at), RESPONSE_SYSTEM_ERROR);
+    }
+    flow_stop(f);
 }
 
 TEST(failover_state, no_request_writes_or_deletes_the_state_topic)
