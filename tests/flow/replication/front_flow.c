@@ -695,6 +695,17 @@ TEST(front, a_new_broker_knows_the_clients_of_connections_that_stayed_open)
     stop(g);
 }
 
+TEST(front, a_new_broker_knows_each_group_that_a_client_has_named_in_separate_heartbeats)
+{
+    struct replicas *g = start_with(NULL);
+    struct caller *c = connect_consumer(g, 0, "both");
+    flow_subscribe(NULL, c, "both", "Other", "T", "*", 1);
+    change(&g->all[0], promote);
+    EXPECT_EQ(count_members(g, 0, "both"), 1);
+    caller_close(c);
+    stop(g);
+}
+
 static void send_v2_heartbeat(struct caller *c, const char *without_subscriptions)
 {
     struct buf body = BUF_EMPTY;
@@ -758,6 +769,21 @@ TEST(front, a_stopping_follower_answers_its_forwarded_long_polls)
     EXPECT_EQ(code_of(c, pull, FRONT_FORMER_LEADER_MS + 100), RESPONSE_SERVICE_NOT_AVAILABLE);
     sim_run_for(g->world->sim, SOON_MS);
     EXPECT(g->all[1].is_drained);
+    caller_close(c);
+    stop(g);
+}
+
+TEST(front, a_stopping_replica_waits_250_ms_for_a_client_that_has_its_answers_to_close)
+{
+    struct replicas *g = start_led(NULL);
+    struct caller *c = world_connect(g->world, 0);
+    expect_stored_at(c, begin_send(c, SLICE("x")), "0");
+    caller_pause(c, true);
+    change(&g->all[0], drain);
+    sim_run_for(g->world->sim, 240);
+    EXPECT(!g->all[0].is_drained);
+    sim_run_for(g->world->sim, 20);
+    EXPECT(g->all[0].is_drained);
     caller_close(c);
     stop(g);
 }

@@ -22,8 +22,9 @@ static const char *const settings[] = {"metricsExporterType=PROM", NULL};
 
 struct owner {
     struct flow *flow;
-    const char *status;   /* as JSON */
-    struct call *command; /* a replica command that waits for its answer */
+    const char *status;      /* as JSON */
+    struct etcd_report etcd; /* The JSON has no field for it. */
+    struct call *command;    /* a replica command that waits for its answer */
     int64_t command_id;
     struct scrape scrape;
     bool scraped;
@@ -36,7 +37,9 @@ static void parse(const char *json, struct arena *arena, struct replication_stat
 
 static void give_status(void *ctx, struct arena *arena, struct replication_status *out)
 {
-    parse(((struct owner *)ctx)->status, arena, out);
+    const struct owner *owner = ctx;
+    parse(owner->status, arena, out);
+    out->etcd = owner->etcd;
 }
 
 static void take_command(void *ctx, struct call *call)
@@ -130,6 +133,9 @@ TEST(replica_admin, each_fault_has_its_finding)
         {FOLLOWER("'etcdUnreachable':true"), "no_leader!! etcd_unreachable ."},
         {FOLLOWER("'leaderId':1,'diverged':true"), "diverged! ."},
         {FOLLOWER(MEMBERS("'removed':true", IN_SYNC)), "removed ."},
+        {FOLLOWER("'connected':true," MEMBERS("'lacksTier':true", IN_SYNC)), "unfit_to_lead ."},
+        {"{'mode':'controller','role':'candidate'}", "no_leader!! ."},
+        {"{'mode':'controller','role':'slave'}", "not_following! ."},
         {"{'mode':'classic','role':'slave'}", "not_following! ."},
         {"{'mode':'classic','role':'master','minInSync':2}", "too_few_in_sync!! ."},
         {"{'mode':'classic','role':'master','minInSync':2,'replicas':[{" IN_SYNC "}]}", "."},
@@ -142,6 +148,53 @@ TEST(replica_admin, each_fault_has_its_finding)
     config.store.role = SYNC_MASTER;
     expect_findings(&config, "{'mode':'classic','role':'master'}", "waits_for_nobody .");
     expect_findings(&config, LEADER(MEMBERS(IN_SYNC, IN_SYNC)), ".");
+    flow_stop(f);
+}
+
+TEST(replica_admin, a_finding_names_the_replica_and_the_remedy_as_its_mode_requires)
+{
+    static const struct {
+        const char *status, *finding, *remedy;
+    } rows[] = {
+        {LEADER(MEMBERS(IN_SYNC, BEHIND)), "replica 3 (c:1) is not in sync, 800 bytes behind",
+         "wait while it catches up"},
+        {LEADER(MEMBERS(IN_SYNC, DOWN)), "replica 3 (c:1) is not connected",
+         "'skylark admin replica remove 3 --broker-name broker-a'"},
+        {"{'mode':'controller','role':'master','replicas':[{'id':2,'address':'b:1'}]}",
+         "replica 2 (b:1) is not connected",
+         "cleanBrokerMetadata -a CONTROLLER -c DefaultCluster -bn broker-a -b 2"},
+        {"{'mode':'classic','role':'master','replicas':[{'address':'b:1'," BEHIND "}]}",
+         "slave b:1 is not in sync", "wait while it catches up"},
+        {"{'mode':'classic','role':'master','minInSync':3,'replicas':[{" IN_SYNC "}]}",
+         "the master has 1 in-sync slave", "start the slaves"},
+        {"{'mode':'classic','role':'master','minInSync':2}", "the master has 0 in-sync slaves",
+         "start the slaves"},
+        {FOLLOWER("'diverged':true"), "differs from the leader's", "skylark admin cluster repair"},
+    };
+    struct flow *f = flow_start(settings);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct replication_status status;
+        parse(rows[i].status, &f->arena, &status);
+        replication_diagnose(&f->config, &f->arena, &status);
+        EXPECT(status.findings.count);
+        why_expect_text(status.findings.items[0].finding, rows[i].finding);
+        why_expect_text(status.findings.items[0].remedy, rows[i].remedy);
+    }
+    flow_stop(f);
+}
+
+TEST(replica_admin, a_slave_that_is_too_old_counts_as_behind_only_if_it_lags)
+{
+    struct flow *f = flow_start(settings);
+    for (int64_t lag_bytes = 0; lag_bytes <= 1; lag_bytes++) {
+        struct replication_status status;
+        parse("{'mode':'classic','role':'master','replicas':[{" BEHIND "}]}", &f->arena, &status);
+        status.tier.has_old_replica = true;
+        status.replicas.items[0].lag_bytes = lag_bytes;
+        replication_diagnose(&f->config, &f->arena, &status);
+        EXPECT_EQ(status.findings.count, 1 + lag_bytes);
+        EXPECT_TEXT(status.findings.items[0].name, "tier_slave_too_old");
+    }
     flow_stop(f);
 }
 
@@ -205,6 +258,9 @@ TEST(replica_admin, the_leader_gives_the_sync_state_set_of_its_own_group_only)
             flow_code(f, REQUEST_CONTROLLER_GET_SYNC_STATE_DATA, NULL, NULL, refused[i], NULL),
             RESPONSE_SYSTEM_ERROR);
     }
+    char remark[512];
+    flow_code(f, REQUEST_CONTROLLER_GET_SYNC_STATE_DATA, NULL, NULL, refused[0], remark);
+    why_expect_text(slice_text(remark), "its own group broker-a, not for \"b\". Give");
     flow_stop(f);
 }
 
@@ -346,6 +402,8 @@ TEST(replica_admin, metrics_follow_the_status)
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_EPOCH, "node_id=\"broker-a\""), 4);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_IN_SYNC, ""), 1);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_UNCONFIRMED, ""), 20);
+    EXPECT_EQ(sample(&owner, METRIC_REPLICATION_HAS_LEADER, ""), 1);
+    EXPECT_EQ(sample(&owner, METRIC_REPLICATION_SLOW, "replica=\"2\""), 0);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_LAG, "replica=\"2\""), 800);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_LAG, "replica=\"3\""), -1);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_CONNECTED, "replica=\"3\""), 0);
@@ -366,6 +424,23 @@ TEST(replica_admin, metrics_follow_the_status)
     owner.status = "{'mode':'none','role':'master'}";
     scrape(&owner, scrape_broker);
     EXPECT_EQ(sample(&owner, METRIC_REPLICATION_ROLE, ""), -1);
+    metric_page_done(&owner.scrape.page);
+    flow_stop(f);
+}
+
+TEST(replica_admin, a_metric_has_the_earliest_end_of_the_certificates_of_etcds_members)
+{
+    struct etcd_report_row members[] = {
+        {.endpoint = SLICE("a:2379"), .certificate_end_ms = 9000},
+        {.endpoint = SLICE("b:2379"), .certificate_end_ms = 5000},
+        {.endpoint = SLICE("c:2379")},
+        {.endpoint = SLICE("d:2379"), .certificate_end_ms = 7000},
+    };
+    struct owner owner;
+    struct flow *f = owner_start(&owner, LEADER(MEMBERS(IN_SYNC, IN_SYNC)));
+    owner.etcd = (struct etcd_report){{members, sizeof members / sizeof *members}};
+    scrape(&owner, scrape_broker);
+    EXPECT_EQ(sample(&owner, METRIC_CERTIFICATE_END, "\"etcd\""), 5);
     metric_page_done(&owner.scrape.page);
     flow_stop(f);
 }
