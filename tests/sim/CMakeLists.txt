@@ -17,7 +17,7 @@ target_link_options(failover_world INTERFACE
   -Wl,--wrap=store_truncate,--wrap=random_seed,--wrap=machine_memory_bytes)
 
 room_test(failover_flow_test SOURCES scenario.c demotion_flow.c hazards_flow.c failures_flow.c
-  controller_flow.c fake_controller.c
+  controller_flow.c fake_controller.c founding_flow.c status_flow.c
   operations_flow.c repair_flow.c restore_flow.c settings_flow.c slow_flow.c spread_flow.c
   trouble_flow.c USES failover_world fake_object_store)
 

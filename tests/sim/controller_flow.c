@@ -110,13 +110,7 @@ static void begin(const char *setting, const char *second_setting)
         .controller_addr = CONTROLLER_IP FAKE_CONTROLLER_PORT,
         .settings = {setting, second_setting},
     };
-    struct world *w = world_new(SCENARIO_SEED, &options, 1);
-    s = (struct scenario){.world = w,
-                          .sim = w->sim,
-                          .group = w->group,
-                          .producer = &w->producers[0],
-                          .leader = &w->group->hosts[0],
-                          .follower = &w->group->hosts[1]};
+    s = scenario_prepare(&options);
     controller = fake_controller_new(s.sim, CONTROLLER_IP);
     other = fake_controller_new(s.sim, OTHER_IP);
 }

@@ -259,3 +259,123 @@ TEST(operation, a_second_signal_ends_the_forwarding_of_a_former_leader)
     host_start(s.leader);
     scenario_finish(&s);
 }
+
+TEST(operation, a_replica_that_has_just_started_accepts_an_unclean_election)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.third).id;
+    host_kill(s.third, STAY_DOWN);
+    scenario_send(&s, 1);
+    host_kill(s.leader, STAY_DOWN);
+    host_kill(s.follower, STAY_DOWN);
+    host_start(s.third);
+    sim_run_for(s.sim, 300);
+    EXPECT_EQ(world_command(s.world, s.third, "elect", id), RESPONSE_SUCCESS);
+    world_free(s.world);
+}
+
+TEST(operation, a_leader_ends_the_stream_of_a_removed_replica_that_cannot_read_the_record)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_partition(s.sim, s.third->ip, GROUP_ETCD_IP, FOREVER_MS);
+    EXPECT_EQ(world_command(s.world, s.leader, "remove", host_status(s.third).id),
+              RESPONSE_SUCCESS);
+    sim_run_for(s.sim, 100);
+    EXPECT(!host_status(s.third).connected);
+    scenario_free(&s);
+}
+
+/* Returns after how many ms the restarted host is named as the leader of a new epoch. */
+static int64_t time_election(struct scenario *s, struct host *h)
+{
+    int32_t epoch = scenario_record(s).epoch;
+    int64_t began_ms = sim_now_ms(s->sim);
+    host_start(h);
+    while (scenario_record(s).epoch == epoch && sim_now_ms(s->sim) - began_ms < 2 * ELECTION_MS)
+        sim_run_for(s->sim, 20);
+    return sim_now_ms(s->sim) - began_ms;
+}
+
+TEST(operation, a_restarted_leader_that_is_the_whole_set_is_elected_at_once)
+{
+    struct scenario s = scenario_start(1, 1);
+    host_kill(s.leader, STAY_DOWN);
+    EXPECT(time_election(&s, s.leader) < 200);
+    scenario_free(&s);
+}
+
+TEST(operation, without_sync_flush_a_replica_that_has_crashed_lets_the_others_stand_first)
+{
+    enum { SILENCE_MS = 1200 };
+    for (int is_async = 0; is_async <= 1; is_async++) {
+        struct replica_group_options options = {.hosts = 2, .async_flush = is_async};
+        struct scenario s = scenario_start_with(&options, 2);
+        host_kill(s.leader, STAY_DOWN);
+        host_kill(s.follower, STAY_DOWN);
+        int64_t delay_ms = (is_async ? 5 : 2) * SILENCE_MS;
+        assert_in_range(time_election(&s, s.follower), delay_ms, delay_ms + 300);
+        scenario_free(&s);
+    }
+}
+
+/* F18 */
+TEST(operation, a_shards_leader_declines_to_lead_after_an_operators_transfer_but_not_after_a_stop)
+{
+    for (int stops = 0; stops <= 1; stops++) {
+        struct replica_group_options options = {.hosts = 2, .settings = {"shards=3"}};
+        struct scenario s = scenario_start_with(&options, 2);
+        int64_t id = host_status(s.leader).id;
+        if (stops)
+            host_stop(s.leader, STAY_DOWN);
+        else
+            EXPECT_EQ(world_command(s.world, s.leader, "transfer", -1), RESPONSE_SUCCESS);
+        scenario_await_leader(&s, s.leader);
+        struct group_record record = scenario_record(&s);
+        EXPECT_EQ(group_member_by_id(&record, id)->declines, !stops);
+        scenario_free(&s);
+    }
+}
+
+/* F14 */
+TEST(operation, a_store_that_moves_to_another_address_keeps_its_id)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.follower).id;
+    struct sim_fs *moved = s.follower->disk;
+    host_kill(s.follower, STAY_DOWN);
+    host_kill(s.third, STAY_DOWN);
+    s.follower->disk = s.third->disk;
+    s.third->disk = moved;
+    host_start(s.third);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT_EQ(host_status(s.third).id, id);
+    EXPECT(host_status(s.third).connected);
+    scenario_free(&s);
+}
+
+static void take_offset(void *offset, err_t e, const struct rpc_reply *reply)
+{
+    EXPECT_OK(e);
+    EXPECT(slice_to_i64(frame_get(reply->frame, SLICE("offset")), offset));
+}
+
+TEST(operation, a_transfer_hands_over_the_consumer_offset_that_was_committed_just_before)
+{
+    struct scenario s = scenario_start(2, 2);
+    int64_t found = -1;
+    struct update_offset_header update = {
+        .consumer_group = SLICE("G"), .topic = SLICE(LEDGER_TOPIC), .commit_offset = 1};
+    struct query_offset_header query = {.consumer_group = SLICE("G"), .topic = SLICE(LEDGER_TOPIC)};
+    struct rpc_request commit = {REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &update};
+    struct rpc_request read = {REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &query,
+                               .done = take_offset, .ctx = &found};
+    scenario_send(&s, 5);
+    EXPECT_EQ(group_client_call(&s.world->admin, s.leader, &commit), RESPONSE_SUCCESS);
+    sim_run_for(s.sim, 1000);
+    update.commit_offset = 2;
+    EXPECT_EQ(group_client_call(&s.world->admin, s.leader, &commit), RESPONSE_SUCCESS);
+    EXPECT_EQ(world_command(s.world, s.leader, "transfer", -1), RESPONSE_SUCCESS);
+    EXPECT_EQ(group_client_call(&s.world->admin, s.follower, &read), RESPONSE_SUCCESS);
+    EXPECT_EQ(found, 2);
+    scenario_free(&s);
+}

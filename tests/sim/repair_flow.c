@@ -3,6 +3,7 @@
 
 #include "codec/stored/record.h"
 #include "kit/fake_object_store.h"
+#include "kit/sim_slow_link.h"
 #include "meta/names.h"
 
 #include <inttypes.h>
@@ -14,6 +15,7 @@ enum {
     LOG_OFFSET_AT = 35,
     BODY_AT = RECORD_HEAD_BYTES + 1,
     REPAIR_MS = 1500,
+    ANSWER_MS = 3000,
     FOLLOWER_RETRY_MS = 60000,
     SCRUB_MS = 8000,
 };
@@ -201,6 +203,39 @@ TEST(repair, a_delayed_message_is_delivered_although_its_record_became_corrupt)
     scenario_finish(&s);
 }
 
+/* Pulls the start of each queue, and does not wait for the replies. */
+static void begin_pulls(struct scenario *s)
+{
+    for (int32_t queue = 0; queue < LEDGER_QUEUES; queue++) {
+        struct pull_header header = group_pull_header(queue, 0);
+        struct rpc_request pull = {REQUEST_PULL_MESSAGE, &pull_kind, &header,
+                                   .timeout_ms = CLIENT_TIMEOUT_MS};
+        rpc_peer_request(s->world->admin.peers[s->leader->index], &pull);
+    }
+}
+
+TEST(repair, a_leader_waits_for_the_copy_of_a_follower_behind_a_slow_link)
+{
+    struct scenario s = start_with_messages(2, 0);
+    sim_slow_link(s.sim, s.follower->ip, 200, FOREVER_MS);
+    flip(s.leader, offset_of(&s, 1) + BODY_AT, 1);
+    begin_pulls(&s);
+    sim_run_for(s.sim, REPAIR_MS);
+    EXPECT_EQ(host_status(s.leader).totals.repaired_records, 1);
+    scenario_free(&s);
+}
+
+TEST(repair, a_leader_asks_the_next_follower_if_the_first_does_not_answer)
+{
+    struct scenario s = start_with_messages(3, 0);
+    host_freeze(host_status(s.follower).id == 2 ? s.follower : s.third, true);
+    flip(s.leader, offset_of(&s, 1) + BODY_AT, 1);
+    begin_pulls(&s);
+    sim_run_for(s.sim, ANSWER_MS + REPAIR_MS);
+    EXPECT_EQ(host_status(s.leader).totals.repaired_records, 1);
+    scenario_free(&s);
+}
+
 /* Leaves the only intact copy of a message on `third`, which is down. */
 static struct scenario start_with_the_copy_away(void)
 {
@@ -211,6 +246,9 @@ static struct scenario start_with_the_copy_away(void)
     s.group->flipped_offset = offset_of(&s, 2) + BODY_AT;
     flip(s.leader, s.group->flipped_offset, 1);
     flip(s.follower, s.group->flipped_offset, 2);
+    begin_pulls(&s);
+    sim_run_for(s.sim, ANSWER_MS - 100);
+    EXPECT(!host_has_logged(s.leader, "failover.repair_waiting"));
     EXPECT_EQ(count_missing(&s, s.leader), NO_REPLY);
     EXPECT(host_has_logged(s.leader, "failover.repair_waiting"));
     return s;

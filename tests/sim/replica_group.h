@@ -44,7 +44,7 @@ struct host {
     struct loop *loop;
     struct config config;
     struct failover *failover;
-    struct broker *single; /* in place of `failover`, after host_start_single() */
+    struct broker *single;         /* in place of `failover`, after host_start_single() */
     struct controlled *controlled; /* in place of `failover`, with `controller_addr` */
     bool frozen;
     bool stopping;
@@ -62,9 +62,9 @@ struct host {
 struct replica_group_options {
     int hosts;
     bool async_flush;
-    bool single; /* host_start() starts a broker without etcd. */
+    bool single;                 /* host_start() starts a broker without etcd. */
     const char *controller_addr; /* If set, the replicas run under these controllers. */
-    bool quiet;  /* Nothing is logged unless TEST_LOG is set, so host_has_logged() finds nothing. */
+    bool quiet; /* Nothing is logged unless TEST_LOG is set, so host_has_logged() finds nothing. */
     bool secures_namesrv; /* The name server authenticates its callers, if the brokers do. */
     const char *settings[GROUP_SETTINGS_MAX]; /* "key=value", for every replica */
 };

@@ -5,28 +5,47 @@ static void expect_no_violation(struct world *w)
     if (ledger_violation(w->ledger)) fail_msg("%s", ledger_violation(w->ledger));
 }
 
-struct scenario scenario_of(struct world *w)
+static struct scenario name_hosts(struct world *w, struct host *leader)
 {
     struct scenario s = {.world = w,
                          .sim = w->sim,
                          .group = w->group,
                          .etcd = w->group->etcd,
-                         .producer = &w->producers[0]};
-    s.leader = scenario_await_whole(&s);
+                         .producer = &w->producers[0],
+                         .leader = leader};
     int count = w->group->options.hosts;
-    s.follower = &w->group->hosts[(s.leader->index + 1) % count];
-    if (count > 2) s.third = &w->group->hosts[(s.leader->index + 2) % count];
+    s.follower = &w->group->hosts[(leader->index + 1) % count];
+    if (count > 2) s.third = &w->group->hosts[(leader->index + 2) % count];
+    return s;
+}
+
+struct scenario scenario_prepare(const struct replica_group_options *options)
+{
+    struct world *w = world_new(SCENARIO_SEED, options, 1);
+    return name_hosts(w, &w->group->hosts[0]);
+}
+
+struct scenario scenario_of(struct world *w)
+{
+    struct host *leader = world_wait_whole(w);
+    expect_no_violation(w);
+    struct scenario s = name_hosts(w, leader);
     scenario_send(&s, 3);
     return s;
+}
+
+struct scenario scenario_start_with(const struct replica_group_options *options, int min_copies)
+{
+    struct world *w = world_new(SCENARIO_SEED, options, min_copies);
+    world_start(w);
+    return scenario_of(w);
 }
 
 struct scenario scenario_start(int hosts, int min_copies)
 {
     struct replica_group_options options = {.hosts = hosts};
     if (min_copies == 1) options.settings[0] = "minInSyncReplicas=1";
-    struct world *w = world_new(SCENARIO_SEED, &options, min_copies);
-    world_start(w);
-    return scenario_of(w);
+    return scenario_start_with(&options, min_copies);
 }
 
 void scenario_free(struct scenario *s)
@@ -93,6 +112,14 @@ struct group_record scenario_record(struct scenario *s)
     struct group_record record;
     EXPECT_OK(group_record_decode(fake_etcd_get(s->etcd, SLICE(SCENARIO_KEY)), &record));
     return record;
+}
+
+void scenario_put_record(struct scenario *s, const struct group_record *record)
+{
+    struct buf value = BUF_EMPTY;
+    group_record_encode(record, &value);
+    fake_etcd_put(s->etcd, SLICE(SCENARIO_KEY), buf_slice(&value));
+    buf_done(&value);
 }
 
 int32_t scenario_set_size(struct scenario *s)

@@ -22,8 +22,12 @@ struct scenario {
     struct host *third; /* NULL in a pair */
 };
 
+/* Starts a group with these options. An acknowledgement must have `min_copies` copies. */
+struct scenario scenario_start_with(const struct replica_group_options *options, int min_copies);
 /* Starts a group with SYNC_FLUSH. `min_copies` is its minInSyncReplicas, 1 or 2. */
 struct scenario scenario_start(int hosts, int min_copies);
+/* Returns a scenario without clients whose hosts are down. `leader` is the first of them. */
+struct scenario scenario_prepare(const struct replica_group_options *options);
 /* Makes a scenario of a world whose group is about to be whole, and which has its clients. */
 struct scenario scenario_of(struct world *w);
 /* Expects no violation, and frees everything. */
@@ -44,6 +48,8 @@ void scenario_cut_off(struct scenario *s, const struct host *h);
 
 /* Returns the group's record, as etcd has it now. */
 struct group_record scenario_record(struct scenario *s);
+/* Replaces the record in etcd, as an operator would. */
+void scenario_put_record(struct scenario *s, const struct group_record *record);
 /* Returns the size of the in-sync set in etcd. */
 int32_t scenario_set_size(struct scenario *s);
 

@@ -188,3 +188,64 @@ TEST(settings, a_calm_group_notices_that_etcd_refuses_writes)
     EXPECT(!host_status(s.leader).etcd_unreachable);
     scenario_free(&s);
 }
+
+static void expect_success(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    (void)ctx;
+    EXPECT_OK(e);
+    EXPECT_EQ(reply->frame->code, RESPONSE_SUCCESS);
+}
+
+/* The election waits for etcd while another change fails and another connection closes. */
+TEST(settings, a_replica_without_a_broker_audits_overlapping_changes_with_their_own_outcomes)
+{
+    struct scenario s = scenario_start_with(
+        &(struct replica_group_options){.hosts = 1,
+                                        .settings = {"minInSyncReplicas=1", "auditLogFile=/x"}},
+        1);
+    struct replica_command_header header = {.action = SLICE("elect"), .replica_id = -1};
+    struct rpc_request election = {REQUEST_REPLICA_COMMAND, &replica_command_kind, &header,
+                                   .timeout_ms = ELECTION_MS, .done = expect_success};
+    struct rpc_request query = {REQUEST_GET_BROKER_CONFIG};
+    fake_etcd_restore(s.etcd, NULL);
+    host_kill(s.leader, 0);
+    sim_run_for(s.sim, COPY_MS);
+    buf_clear(&s.leader->log);
+
+    sim_partition(s.sim, s.leader->ip, GROUP_ETCD_IP, 300);
+    rpc_peer_request(s.world->admin.peers[0], &election);
+    EXPECT_EQ(set_key(&s, s.leader, "brokerIP1=10.9.9.9"), RESPONSE_INVALID_PARAMETER);
+    EXPECT_EQ(group_client_call(&s.producer->client, s.leader, &query), RESPONSE_SUCCESS);
+    rpc_peer_disconnect(s.producer->client.peers[0]);
+    sim_run_for(s.sim, 100);
+    EXPECT(host_has_logged(s.leader, "\"brokerIP1=10.9.9.9\" outcome=\"INVALID_PARAMETER\""));
+    EXPECT(!host_has_logged(s.leader, "request=\"REPLICA_COMMAND\""));
+    sim_run_for(s.sim, COPY_MS);
+    EXPECT(host_has_logged(s.leader, "request=\"REPLICA_COMMAND\""));
+    EXPECT(host_has_logged(s.leader, "outcome=\"SUCCESS\""));
+    scenario_free(&s);
+}
+
+TEST(settings, a_replica_without_a_broker_reads_its_accounts_only_when_the_file_changes)
+{
+    static const char path[] = GROUP_ROOT "/config/accounts.json";
+    struct scenario s = scenario_prepare(&(struct replica_group_options){
+        .hosts = 1,
+        .settings = {"minInSyncReplicas=1", "authenticationEnabled=true",
+                     "initAuthenticationUser={\"username\":\"root\",\"password\":\"12345678\"}"}});
+    host_start(s.leader);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT(sim_fs_peek(s.leader->disk, path).n);
+    EXPECT(!host_has_logged(s.leader, "front.accounts_not_read"));
+
+    fake_etcd_stop(s.etcd);
+    host_kill(s.leader, 0);
+    sim_run_for(s.sim, COPY_MS);
+    uint64_t opens = sim_fs_calls(s.leader->disk, SIM_OPEN);
+    sim_run_for(s.sim, COPY_MS);
+    EXPECT_EQ(sim_fs_calls(s.leader->disk, SIM_OPEN), opens);
+    EXPECT_OK(fs_put_file(sim_fs_disk(s.leader->disk), path, SLICE("{")));
+    sim_run_for(s.sim, COPY_MS);
+    EXPECT(host_has_logged(s.leader, "front.accounts_not_read"));
+    scenario_free(&s);
+}

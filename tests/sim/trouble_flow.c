@@ -397,6 +397,20 @@ TEST(trouble, an_outage_of_etcd_is_logged_and_shown_and_leaves_the_group_ready)
     scenario_free(&s);
 }
 
+TEST(trouble, a_scrape_surveys_etcds_members_at_most_every_10_s)
+{
+    struct scenario s = scenario_start(1, 1);
+    EXPECT_EQ(metric(s.leader, METRIC_ETCD_MEMBER_UP, GROUP_ETCD_IP), NO_SAMPLE);
+    sim_run_for(s.sim, EXCHANGE_MS);
+    fake_etcd_stop(s.etcd);
+    for (int i = 0; i < 3; i++) {
+        EXPECT_EQ(metric(s.leader, METRIC_ETCD_MEMBER_UP, GROUP_ETCD_IP), 1);
+        sim_run_for(s.sim, ELECTION_MS);
+    }
+    EXPECT_EQ(metric(s.leader, METRIC_ETCD_MEMBER_UP, GROUP_ETCD_IP), 0);
+    scenario_free(&s);
+}
+
 TEST(trouble, an_old_backup_of_etcd_is_logged_and_shown_until_the_repair)
 {
     struct scenario s = scenario_start(2, 2);
