@@ -29,8 +29,13 @@ room(backup
   TESTS
     audit_walk_test.c
     backup_fixture.c
+    earlier_test.c
+    format_test.c
     health_test.c
+    list_test.c
+    object_sizes_test.c
     restore_test.c
+    topic_reader_test.c
     writer_test.c
     ../store/store_fixture.c
   USES os codec object_store store

@@ -1,6 +1,7 @@
 #include "backup/backup_fixture.h"
 
 #include "backup/key_probe.h"
+#include "base/err_status.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
@@ -12,6 +13,7 @@ enum { STEP_MS = 20, BODY_BYTES = 1000, PATIENCE_STEPS = 60000 };
 #define KEY "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 
 struct fake_bucket *test_bucket;
+int test_refusal_status;
 static struct machine machines[MACHINES_MAX];
 static size_t machine_count;
 static struct random seeds;
@@ -20,7 +22,8 @@ struct machine *machine_new(void)
 {
     EXPECT(machine_count < MACHINES_MAX);
     struct machine *m = &machines[machine_count++];
-    *m = (struct machine){store_fixture_new(random_u64(&seeds)), {test_bucket}, .state = "first"};
+    *m = (struct machine){
+        store_fixture_new(random_u64(&seeds)), {test_bucket}, .broker_name = "b", .state = "first"};
     m->f->tasks.wall_ms = machines[0].f->tasks.wall_ms;
     m->f->options.compaction = (struct compaction_options){true, 46 << 10, 4600, 1000, 1 << 20};
     EXPECT_OK(fs_put_file(sim_fs_disk(m->f->disk), "/etc/key", SLICE(KEY)));
@@ -32,6 +35,7 @@ struct machine *world_begin(uint64_t seed)
 {
     random_init(&seeds, seed);
     machine_count = 0;
+    test_refusal_status = 503;
     test_bucket = fake_bucket_new(seed);
     return machine_new();
 }
@@ -59,15 +63,72 @@ void world_end(void)
     fake_bucket_free(test_bucket);
 }
 
-static struct backup_source source_of(struct machine *m)
+/* --- the bucket --- */
+
+static const struct object_store_ops *bucket_ops;
+
+static void on_call_done(struct object_call *call, err_t e)
 {
-    return (struct backup_source){sim_fs_disk(m->f->disk),
-                                  &m->f->tasks.tasks,
-                                  fake_bucket_options(&m->link),
-                                  &m->keys,
-                                  "c",
-                                  "b",
-                                  "/etc/key"};
+    call->done = (void (*)(struct object_call *, err_t))call->impl;
+    call->done(call, err_status(e) ? err_with_status(e, test_refusal_status) : e);
+}
+
+static void start_call(struct object_store *store, struct object_call *call)
+{
+    call->impl = (void *)call->done;
+    call->done = on_call_done;
+    bucket_ops->start(store, call);
+}
+
+/* The fake bucket has only one status, so this handle replaces it in each error. */
+static struct object_store *open_bucket(void *link, struct tasks *tasks)
+{
+    static struct object_store_ops ops = {start_call};
+    struct object_store *store = fake_bucket_open(link, tasks);
+    bucket_ops = store->ops;
+    ops.close = bucket_ops->close;
+    store->ops = &ops;
+    return store;
+}
+
+struct backup_source machine_source(struct machine *m)
+{
+    return (struct backup_source){
+        .fs = sim_fs_disk(m->f->disk),
+        .tasks = &m->f->tasks.tasks,
+        .objects = {.open = open_bucket, .open_ctx = &m->link},
+        .keys = &m->keys,
+        .cluster = "c",
+        .broker_name = m->broker_name,
+        .key_file = "/etc/key",
+    };
+}
+
+static bool admit_unless_refused(void *ctx, const struct object_call *call)
+{
+    const struct machine *m = ctx;
+    return call->method != m->refused_method || !strstr(call->key, m->refused_part);
+}
+
+void machine_refuse(struct machine *m, enum object_method method, const char *part)
+{
+    m->refused_method = method;
+    m->refused_part = part;
+    m->link.admits = part ? admit_unless_refused : NULL;
+    m->link.ctx = m;
+}
+
+const char *find_key(const char *part)
+{
+    for (size_t i = 0;; i++) {
+        const char *key = fake_bucket_key(test_bucket, "", i);
+        if (!key || strstr(key, part)) return key;
+    }
+}
+
+void corrupt_object(const char *key)
+{
+    fake_bucket_find(test_bucket, key)->p[100] ^= 1;
 }
 
 void machine_clean_eagerly(struct machine *m, bool has_tier)
@@ -76,7 +137,7 @@ void machine_clean_eagerly(struct machine *m, bool has_tier)
         1000, 0, UINT32_MAX, 75, 85, 90, .batch = 10, .tier_reserved_ms = INT32_MAX};
     if (has_tier)
         m->f->options.tier =
-            (struct tier_options){fake_bucket_options(&m->link), "c", "b", "/etc/key"};
+            (struct tier_options){fake_bucket_options(&m->link), "c", m->broker_name, "/etc/key"};
 }
 
 /* --- the writer --- */
@@ -91,9 +152,11 @@ static bool agree(void *m)
     return m != NULL;
 }
 
-static void collect(void *m, struct backup_files *files)
+static void collect(void *ctx, struct backup_files *files)
 {
-    backup_files_set(files, "config/state", slice_text(((struct machine *)m)->state));
+    const struct machine *m = ctx;
+    backup_files_set(files, "config/state", slice_text(m->state));
+    if (m->forwarders) backup_files_set(files, BACKUP_FORWARDERS, slice_text(m->forwarders));
 }
 
 static void save_identity(void *m)
@@ -112,12 +175,13 @@ void machine_start(struct machine *m)
                                             save_identity, agree, reserved_ms};
     if (!m->f->store) store_fixture_open(m->f);
     struct backup_writer_options options = {
-        .source = source_of(m),
+        .source = machine_source(m),
         .store = m->f->store,
         .identity = &m->identity,
         .corruption = &m->corruption,
         .epoch = m->epoch,
         .address = m->f->options.store_host,
+        .has_heartbeat = m->has_heartbeat,
         .seed = random_u64(&seeds),
         .host = &host,
         .ctx = m,
@@ -147,6 +211,24 @@ void machine_send(struct machine *m, const char *topic, int count)
                              body_of(store_next_offset(m->f->store, slice_text(topic), 0)));
         fake_tasks_turn(&m->f->tasks);
     }
+}
+
+int64_t back_up(struct machine *m, const char *topic, int count)
+{
+    if (!m->writer) machine_start(m);
+    machine_send(m, topic, count);
+    world_run(2 * POINT_MS);
+    return m->f->tasks.wall_ms;
+}
+
+void machine_send_keyed(struct machine *m, const char *topic, const char *key)
+{
+    char properties[64];
+    struct message message = store_fixture_message(topic, 0, key);
+    snprintf(properties, sizeof properties, "KEYS\x01%s\x02", key);
+    message.properties = slice_text(properties);
+    EXPECT_OK(store_set_compacted(m->f->store, slice_text(topic), true, true));
+    EXPECT_OK(store_fixture_try(m->f, &message, &(struct appended){0}));
 }
 
 static void on_fetched(struct store_fetch *fetch)
@@ -192,7 +274,7 @@ static void on_restored(void *m, err_t e, int64_t lineage, const struct backup_p
     on_done(m);
 }
 
-static void await(struct machine *m)
+void machine_await(struct machine *m)
 {
     for (int i = 0; !m->is_done; i++) {
         EXPECT(i < PATIENCE_STEPS);
@@ -209,9 +291,9 @@ static void on_probed(void *m, err_t e)
 
 err_t machine_probe_keys(struct machine *m)
 {
-    struct backup_source source = source_of(m);
+    struct backup_source source = machine_source(m);
     EXPECT_OK(key_probe_start(&source, on_probed, m));
-    await(m);
+    machine_await(m);
     return m->error;
 }
 
@@ -229,14 +311,14 @@ void machine_expect_resumable(struct machine *m)
 
 err_t machine_restore(struct machine *m, struct restore_options options)
 {
-    options.source = source_of(m);
+    options.source = machine_source(m);
     options.root = "/store";
     options.seed = random_u64(&seeds);
     options.done = on_restored;
     options.ctx = m;
     err_t e = backup_restore(&options);
     if (e) return e;
-    await(m);
+    machine_await(m);
     if (m->error) return m->error;
     char *mark = must_dup(sim_fs_peek(m->f->disk, "/store/" RESTORED_MARK));
     EXPECT_OK(backup_identity_decode(slice_skip(slice_text(strrchr(mark, '=')), 1), &m->identity));
@@ -261,9 +343,9 @@ struct machine *restored(struct restore_options options)
 struct backup_verifier *machine_verify(struct machine *m)
 {
     struct backup_verifier *verifier = NULL;
-    struct backup_source source = source_of(m);
+    struct backup_source source = machine_source(m);
     EXPECT_OK(backup_verifier_start(&source, m->identity.lineage, on_done, m, &verifier));
-    await(m);
+    machine_await(m);
     return verifier;
 }
 
@@ -279,8 +361,9 @@ void machine_expect_exact_backup(struct machine *m)
 
 const char *machine_key(const struct machine *m, enum backup_stream stream, size_t index)
 {
-    char prefix[BACKUP_PREFIX_BYTES], directory[OBJECT_KEY_BYTES];
-    backup_lineage_prefix("c/b/", m->identity.lineage, prefix);
+    char group[OBJECT_PREFIX_BYTES], prefix[BACKUP_PREFIX_BYTES], directory[OBJECT_KEY_BYTES];
+    object_group_prefix("c", m->broker_name, group);
+    backup_lineage_prefix(group, m->identity.lineage, prefix);
     backup_directory_key(prefix, stream, directory);
     return fake_bucket_key(test_bucket, directory, index);
 }

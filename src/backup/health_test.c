@@ -167,14 +167,6 @@ TEST(health, names_each_missing_object_of_the_tier_until_it_is_back)
     world_end();
 }
 
-static const char *find_key(const char *part)
-{
-    for (size_t i = 0;; i++) {
-        const char *key = fake_bucket_key(test_bucket, "", i);
-        if (!key || strstr(key, part)) return key;
-    }
-}
-
 TEST(health, a_truncated_object_of_the_tier_is_damage)
 {
     struct machine *m = begin_with(200, true);
@@ -186,11 +178,6 @@ TEST(health, a_truncated_object_of_the_tier_is_damage)
     bytes->n = size;
     EXPECT(audit(m).restorable_ms && !status_of(m).damage);
     world_end();
-}
-
-static bool admit_all_but(void *part, const struct object_call *call)
-{
-    return call->method != OBJECT_PUT || !strstr(call->key, part);
 }
 
 static void await_key(const char *part)
@@ -205,8 +192,7 @@ TEST(health, a_requested_audit_finds_a_lost_upload_that_no_point_named_yet)
     for (int has_tier = 0; has_tier < 2; has_tier++) {
         const char *part = has_tier ? "/data-0" : "/log/0000000000000002-";
         struct machine *m = begin_with(2, has_tier);
-        m->link.admits = admit_all_but;
-        m->link.ctx = (void *)"/queues";
+        machine_refuse(m, OBJECT_PUT, "/queues");
         machine_send(m, "T", 100);
         await_key(part);
         fake_bucket_delete(test_bucket, find_key(part));
@@ -222,19 +208,44 @@ TEST(health, a_requested_audit_finds_a_lost_upload_that_no_point_named_yet)
     }
 }
 
-static bool admit_no_manifest_listing(void *ctx, const struct object_call *call)
+/* The bucket has a manifest that the store has not seen committed, so its next run adopts it. */
+static struct machine *begin_with_unconfirmed_manifest(void)
+{
+    struct machine *m = begin_with(2, true);
+    machine_refuse(m, OBJECT_LIST, "/manifests/");
+    machine_send(m, "T", 100);
+    await_key("/queues");
+    world_run(POINT_MS);
+    return m;
+}
+
+static bool admit_no_tier_listing(void *ctx, const struct object_call *call)
 {
     (void)ctx;
-    return call->method != OBJECT_LIST || !strstr(call->key, "/manifests/");
+    return !call->lists_sizes || !strstr(call->key, "/tier/");
+}
+
+TEST(health, reports_the_last_point_before_an_adopted_manifest_until_its_audit_ends)
+{
+    struct machine *m = begin_with_unconfirmed_manifest();
+    restart_with(m, OLD_KEY);
+    struct backup_status before = status_of(m);
+    m->link.admits = admit_no_tier_listing;
+    world_run(2 * (int64_t)REPAIR_MS);
+    struct backup_status held = status_of(m);
+    EXPECT_EQ(held.point, before.point);
+    EXPECT(held.restorable_ms >= before.restorable_ms);
+    world_run(REPAIR_MS);
+    EXPECT_EQ(status_of(m).restorable_ms, held.restorable_ms);
+    m->link.admits = NULL;
+    world_run(REPAIR_MS);
+    EXPECT(status_of(m).point > held.point && status_of(m).restorable_ms > held.restorable_ms);
+    world_end();
 }
 
 TEST(health, reports_no_adopted_manifest_before_its_audit)
 {
-    struct machine *m = begin_with(2, true);
-    m->link.admits = admit_no_manifest_listing;
-    machine_send(m, "T", 100);
-    await_key("/queues");
-    world_run(POINT_MS);
+    struct machine *m = begin_with_unconfirmed_manifest();
     fake_bucket_delete(test_bucket, find_key("/data-0"));
     restart_with(m, OLD_KEY);
     struct backup_status before = status_of(m);
@@ -545,5 +556,126 @@ TEST(health, finds_the_first_intact_point_among_many_with_few_requests)
     int64_t checked_ms = status_of(m).checked_ms;
     world_run(AUDIT_MS);
     EXPECT_EQ(status_of(m).checked_ms, checked_ms);
+    world_end();
+}
+
+TEST(health, audits_are_a_minute_apart_also_while_the_tier_is_damaged)
+{
+    for (int is_damaged = 0; is_damaged < 2; is_damaged++) {
+        struct machine *m = begin_with(70, is_damaged);
+        if (is_damaged) fake_bucket_delete(test_bucket, find_key("/data-0"));
+        int64_t checked_ms = audit(m).checked_ms;
+        world_run(BACKUP_AUDIT_MIN_MS - 2 * REPAIR_MS);
+        EXPECT_EQ(status_of(m).checked_ms, checked_ms);
+        world_run(BACKUP_CHECK_MS + 2 * REPAIR_MS);
+        EXPECT(status_of(m).checked_ms > checked_ms);
+        world_end();
+    }
+}
+
+TEST(health, a_requested_audit_of_an_idle_backup_needs_no_further_point)
+{
+    struct machine *m = begin_with(70, true);
+    for (int64_t captured_ms = status_of(m).restorable_ms;
+         status_of(m).restorable_ms == captured_ms;)
+        world_run(20);
+    world_run(100);
+    int64_t asked_ms = m->f->tasks.wall_ms;
+    backup_writer_audit_soon(m->writer);
+    world_run(BACKUP_INTERVAL_MS / 2);
+    EXPECT(status_of(m).checked_ms >= asked_ms);
+    world_end();
+}
+
+TEST(health, an_audit_of_an_intact_backup_without_a_tier_reads_no_object_and_logs_nothing)
+{
+    struct machine *m = begin_with(10, false);
+    int64_t gets = m->link.requests[OBJECT_GET], asked_ms = m->f->tasks.wall_ms;
+    store_fixture_listen(m->f);
+    EXPECT(audit(m).checked_ms >= asked_ms);
+    EXPECT_EQ(m->link.requests[OBJECT_GET], gets);
+    EXPECT_EQ(m->f->said.n, 0);
+    world_end();
+}
+
+TEST(health, an_audit_holds_only_until_the_start_of_a_pending_upload_of_compacted_messages)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, false);
+    back_up(m, "T", 1);
+    machine_refuse(m, OBJECT_PUT, "/compacted/");
+    int64_t sent_ms = m->f->tasks.wall_ms;
+    machine_send_keyed(m, "C", "key");
+    back_up(m, "T", 70);
+    int64_t failing_ms = m->f->tasks.wall_ms;
+    world_run(POINT_MS);
+    int64_t checked_ms = audit(m).checked_ms;
+    EXPECT(checked_ms >= sent_ms && checked_ms <= failing_ms);
+    world_end();
+}
+
+static bool lose_state_before_listing(void *ctx, const struct object_call *call)
+{
+    (void)ctx;
+    while (call->method == OBJECT_LIST && find_key("/state/"))
+        fake_bucket_delete(test_bucket, find_key("/state/"));
+    return true;
+}
+
+TEST(health, a_bucket_that_keeps_losing_objects_gets_three_repairs_and_then_one_for_each_audit)
+{
+    struct machine *m = begin_with(10, false);
+    int64_t point = status_of(m).point;
+    m->link.admits = lose_state_before_listing;
+    backup_writer_audit_soon(m->writer);
+    world_run(BACKUP_CHECK_MS);
+    EXPECT_EQ(status_of(m).point, point + 3);
+    m->link.admits = NULL;
+    world_run(AUDIT_MS);
+    EXPECT_EQ(status_of(m).point, point + 4);
+    EXPECT_EQ(status_of(m).repairs, 1);
+    world_end();
+}
+
+TEST(health, a_corrupt_object_stays_known_after_a_wrong_size_and_after_a_failed_verification)
+{
+    struct machine *m = begin_with(10, false);
+    corrupt_object(machine_key(m, BACKUP_LOG, 0));
+    EXPECT_EQ(verify(m), 1);
+    EXPECT_EQ(audit(m).damaged_objects, 1);
+    resize(machine_key(m, BACKUP_STATE, 0), 1);
+    audit(m);
+    EXPECT_EQ(audit(m).damaged_objects, 2);
+    m->link.is_down = true;
+    EXPECT_EQ(verify(m), 1);
+    m->link.is_down = false;
+    EXPECT_EQ(audit(m).damaged_objects, 2);
+    world_end();
+}
+
+TEST(health, counts_every_object_of_a_run_whose_key_is_gone)
+{
+    struct machine *m = begin_with(200, false);
+    size_t objects = fake_bucket_count(test_bucket, "");
+    restart_with(m, NEW_KEY OLD_KEY);
+    restart_with(m, NEW_KEY);
+    EXPECT_EQ(audit(m).damaged_objects, objects);
+    world_end();
+}
+
+TEST(health, a_probe_tries_the_tier_of_a_broker_without_a_backup)
+{
+    struct machine *m = world_begin(1), *other = machine_new();
+    machine_clean_eagerly(m, true);
+    store_fixture_open(m->f);
+    world_run(POINT_MS);
+    EXPECT_OK(machine_probe_keys(other));
+    machine_refuse(other, OBJECT_GET, "/manifests/");
+    EXPECT_ERR(machine_probe_keys(other), ERR_NOT_AVAILABLE);
+    machine_refuse(other, OBJECT_GET, NULL);
+    EXPECT_OK(seal_keys_parse(SLICE(NEW_KEY), &other->keys));
+    err_t e = machine_probe_keys(other);
+    EXPECT(e && strstr(err_text(e), "has a tier of this broker that needs another key"));
+    EXPECT_ERR(e, ERR_CONFIG);
     world_end();
 }

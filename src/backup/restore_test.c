@@ -5,20 +5,12 @@
 #include "codec/stored/record.h"
 #include "store/backup.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 static const struct restore_options newest = {0};
-
-/* Returns a time at which the newest point has the messages. */
-static int64_t back_up(struct machine *m, const char *topic, int count)
-{
-    if (!m->writer) machine_start(m);
-    machine_send(m, topic, count);
-    world_run(2 * POINT_MS);
-    return m->f->tasks.wall_ms;
-}
 
 TEST(restore, gives_the_messages_and_the_state_of_any_kept_time)
 {
@@ -76,32 +68,22 @@ TEST(restore, keeps_topic_deletions_and_the_ends_of_expired_queues)
     world_end();
 }
 
-static void send_keyed(struct machine *m, const char *topic, const char *key)
-{
-    char properties[64];
-    struct message message = store_fixture_message(topic, 0, key);
-    snprintf(properties, sizeof properties, "KEYS\x01%s\x02", key);
-    message.properties = slice_text(properties);
-    EXPECT_OK(store_set_compacted(m->f->store, slice_text(topic), true, true));
-    EXPECT_OK(store_fixture_try(m->f, &message, &(struct appended){0}));
-}
-
 TEST(restore, has_the_compacted_messages_that_left_the_log)
 {
     static const char *const keys[] = {"one", "two", "three", "four"};
     struct machine *m = world_begin(1);
     machine_clean_eagerly(m, false);
     machine_start(m);
-    send_keyed(m, "Again", "deleted");
+    machine_send_keyed(m, "Again", "deleted");
     for (int i = 0; i < 3; i++) {
-        send_keyed(m, "C", keys[i]);
+        machine_send_keyed(m, "C", keys[i]);
         if (i == 1) machine_stop_writer(m);
         back_up(m, "Filler", 130);
     }
     store_delete_topic(m->f->store, SLICE("Again"));
     backup_writer_topic_deleted(m->writer, SLICE("Again"));
-    send_keyed(m, "Again", "new");
-    send_keyed(m, "C", keys[3]);
+    machine_send_keyed(m, "Again", "new");
+    machine_send_keyed(m, "C", keys[3]);
     for (int round = 0; round < 2; round++) {
         back_up(m, "Filler", round * 130);
         struct machine *result = restored(newest);
@@ -167,7 +149,9 @@ TEST(restore, never_chooses_a_drill_or_passes_over_a_newer_one)
     machine_expect_exact_backup(m);
     EXPECT_ERR(machine_restore(machine_new(), newest), ERR_USAGE);
     back_up(m, "T", 1);
+    store_fixture_listen(m->f);
     machine_expect(restored(newest), "T", 0, 2);
+    store_fixture_expect_said(m->f, "backup.lineage_chosen");
     machine_stop_writer(m);
     while (machine_key(m, BACKUP_POINTS, 0))
         fake_bucket_delete(test_bucket, machine_key(m, BACKUP_POINTS, 0));
@@ -187,6 +171,8 @@ TEST(restore, keeps_the_file_by_which_cluster_init_knows_a_host)
     EXPECT_OK(fs_put_file(fs, "/store/cluster-host", SLICE("id mq1\n")));
     EXPECT_OK(machine_restore(target, newest));
     EXPECT_OK(fs_info(fs, "/store/cluster-host", &info));
+    machine_expect_resumable(target);
+    EXPECT(!store_restore_knows("notes.txt"));
     world_end();
 }
 
@@ -322,7 +308,9 @@ TEST(restore, saves_its_progress_every_256_objects)
     sim_fs_restart(target->f->disk);
     outage = (struct outage){target};
     target->link.admits = admit_outside_outage;
+    store_fixture_listen(m->f);
     EXPECT_OK(machine_restore(target, newest));
+    store_fixture_expect_said(m->f, "backup.restore_resumed kept_bytes=");
     EXPECT_EQ(outage.log_reads, m->writer->session.next_object[BACKUP_LOG] - 256);
     world_end();
 }
@@ -349,6 +337,153 @@ TEST(restore, resumes_towards_a_later_or_an_earlier_point)
         machine_expect(target, "T", 0, is_later ? 40 : 10);
         world_end();
     }
+}
+
+TEST(restore, waits_only_for_a_status_that_can_pass)
+{
+    static const struct {
+        int status;
+        bool waits;
+    } cases[] = {{403, false}, {408, true}, {429, true}, {500, true}, {501, false}};
+    back_up(world_begin(1), "T", 1);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct outage outage = {.duration_ms = 20000, .requests = 1};
+        test_refusal_status = cases[i].status;
+        err_t e = machine_restore(machine_with_outage(&outage), newest);
+        EXPECT_EQ(!e, cases[i].waits);
+        err_free(e);
+    }
+    world_end();
+}
+
+static size_t count_log_objects(const struct machine *m)
+{
+    size_t count = 0;
+    while (machine_key(m, BACKUP_LOG, count))
+        count++;
+    return count;
+}
+
+/* Returns a machine whose restore has stopped at the last of the log's objects. */
+static struct machine *interrupted(struct machine *m, struct restore_options options)
+{
+    struct machine *target = machine_new();
+    size_t last = count_log_objects(m) - 1;
+    test_refusal_status = 403;
+    machine_refuse(target, OBJECT_GET, machine_key(m, BACKUP_LOG, last));
+    EXPECT_ERR(machine_restore(target, options), ERR_NOT_AVAILABLE);
+    machine_refuse(target, OBJECT_GET, NULL);
+    return target;
+}
+
+TEST(restore, that_is_interrupted_tells_whether_a_command_began_it)
+{
+    struct machine *m = world_begin(1);
+    back_up(m, "T", 1);
+    EXPECT(!store_restore_is_manual(sim_fs_disk(m->f->disk), "/store"));
+    for (int is_unattended = 0; is_unattended < 2; is_unattended++) {
+        struct restore_options options = {.is_unattended = is_unattended};
+        struct sim_fs *disk = interrupted(m, options)->f->disk;
+        EXPECT_EQ(store_restore_is_manual(sim_fs_disk(disk), "/store"), !is_unattended);
+        sim_fs_fail(disk, SIM_OPEN, 1, false, ERR_IO);
+        EXPECT(store_restore_is_manual(sim_fs_disk(disk), "/store"));
+    }
+    world_end();
+}
+
+TEST(restore, that_resumes_towards_an_earlier_point_removes_the_later_log_files)
+{
+    static const char second_file[] = "/store/commitlog/00000000000000065536";
+    struct machine *m = world_begin(1);
+    int64_t early_ms = back_up(m, "T", 10);
+    back_up(m, "T", 130);
+    struct machine *target = interrupted(m, newest);
+    EXPECT(sim_fs_peek(target->f->disk, second_file).p);
+    EXPECT_OK(machine_restore(target, (struct restore_options){.time_ms = early_ms}));
+    EXPECT(!sim_fs_peek(target->f->disk, second_file).p);
+    world_end();
+}
+
+TEST(restore, refuses_a_used_log_directory_unless_its_own_interrupted_run_wrote_there)
+{
+    static const char other_file[] = "/used/00000000000000000000";
+    struct machine *m = world_begin(1);
+    back_up(m, "T", 70);
+    struct machine *targets[] = {machine_new(), interrupted(m, newest)};
+    for (size_t i = 0; i < 2; i++) {
+        struct sim_fs *disk = targets[i]->f->disk;
+        EXPECT_OK(fs_put_file(sim_fs_disk(disk), other_file, SLICE("another log")));
+        EXPECT_ERR(machine_restore(targets[i], (struct restore_options){.log_folder = "/used"}),
+                   ERR_EXISTS);
+        EXPECT_TEXT(sim_fs_peek(disk, other_file), "another log");
+    }
+    world_end();
+}
+
+/* Expects that the error names the point, and returns a machine that is restored to it. */
+static struct machine *follow_advice(struct machine *target, enum err_code code, int64_t point)
+{
+    char advice[32];
+    snprintf(advice, sizeof advice, "--point %" PRId64, point);
+    err_t e = machine_restore(target, newest);
+    const char *found = e ? strstr(err_text(e), advice) : NULL;
+    EXPECT(found && !isdigit(found[strlen(advice)]));
+    EXPECT_ERR(e, code);
+    return restored((struct restore_options){.point = point});
+}
+
+TEST(restore, names_the_point_before_a_corrupt_one)
+{
+    struct machine *m = world_begin(1);
+    back_up(m, "T", 1);
+    int64_t point = backup_writer_status(m->writer).point;
+    back_up(m, "T", 1);
+    machine_stop_writer(m);
+    corrupt_object(machine_key(m, BACKUP_POINTS, 0));
+    machine_expect(follow_advice(machine_new(), ERR_CORRUPT, point), "T", 0, 1);
+    world_end();
+}
+
+TEST(restore, names_the_newest_complete_point_without_reading_all_later_ones)
+{
+    enum { LATER_POINTS = 30 };
+    for (int lacks_manifest = 0; lacks_manifest < 2; lacks_manifest++) {
+        char key[OBJECT_KEY_BYTES];
+        struct tier_position position;
+        struct machine *m = world_begin(1), *target = machine_new();
+        m->reserved_ms = INT32_MAX;
+        machine_clean_eagerly(m, true);
+        back_up(m, "T", 1);
+        int64_t point = backup_writer_status(m->writer).point;
+        machine_stop_writer(m);
+        store_fixture_close(m->f); /* The next start writes a manifest. */
+        store_fixture_open(m->f);
+        world_run(POINT_MS);
+        machine_start(m);
+        for (int i = 0; i < LATER_POINTS; i++) {
+            machine_send(m, "T", 1);
+            world_run(BACKUP_INTERVAL_MS);
+        }
+        machine_stop_writer(m);
+        EXPECT(store_tier_position(m->f->store, &position));
+        tier_inventory_manifest_key(&(struct tier_inventory){"c/b/"}, position, key);
+        fake_bucket_delete(test_bucket, lacks_manifest ? key : machine_key(m, BACKUP_LOG, 1));
+        machine_expect(follow_advice(target, ERR_NOT_FOUND, point), "T", 0, 1);
+        EXPECT(target->link.requests[OBJECT_GET] < LATER_POINTS / 2);
+        world_end();
+    }
+}
+
+TEST(restore, finds_more_objects_than_one_listing_has)
+{
+    struct machine *m = world_begin(1);
+    machine_start(m);
+    m->writer->object_bytes = 50;
+    back_up(m, "T", 46);
+    back_up(m, "T", 0);
+    EXPECT(machine_key(m, BACKUP_LOG, OBJECT_LIST_MAX));
+    machine_expect(restored(newest), "T", 0, 46);
+    world_end();
 }
 
 enum { GAP_MESSAGES = 200 };
@@ -407,6 +542,52 @@ TEST(restore, with_gaps_has_each_message_that_it_does_not_report)
         skip_random_objects(seed);
 }
 
+static void expect_corrupt(void *m, const char *key, const char *why)
+{
+    EXPECT(m && fake_bucket_find(test_bucket, key));
+    EXPECT_TEXT(slice_text(why), "corrupt");
+    skipped_count++;
+}
+
+/* Java skips the messages that follow filler entries in the first log file (S32). */
+TEST(restore, with_a_corrupt_first_object_points_the_lost_entries_to_the_first_intact_record)
+{
+    enum { LOST = 5, ENTRY_BYTES = 20 };
+    struct machine *m = world_begin(1);
+    back_up(m, "T", LOST);
+    int64_t intact_at = store_log_max(m->f->store);
+    back_up(m, "T", 5);
+    corrupt_object(machine_key(m, BACKUP_LOG, 0));
+    skipped_count = 0;
+    struct machine *result =
+        restored((struct restore_options){.skipped_object = expect_corrupt, note_lost});
+    EXPECT_EQ(skipped_count, 1);
+    struct slice queue =
+        sim_fs_peek(result->f->disk, "/store/consumequeue/T/0/00000000000000000000");
+    for (size_t i = 0; i <= LOST; i++)
+        EXPECT_EQ(get_be64(queue.p + i * ENTRY_BYTES), intact_at);
+    world_end();
+}
+
+TEST(restore, with_gaps_also_reports_an_earlier_page_of_zeros)
+{
+    struct machine *m = world_begin(1);
+    m->reserved_ms = INT32_MAX;
+    store_fixture_open(m->f);
+    machine_send(m, "T", 40);
+    world_run(POINT_MS);
+    sim_fs_add_bad_sector(m->f->disk, "/store/commitlog/00000000000000000000", 20000);
+    back_up(m, "T", 0);
+    back_up(m, "T", 5);
+    size_t last = count_log_objects(m) - 1;
+    back_up(m, "T", 5);
+    fake_bucket_delete(test_bucket, machine_key(m, BACKUP_LOG, last));
+    memset(is_lost, 0, sizeof is_lost);
+    restored((struct restore_options){.skipped_object = count_skipped, note_lost});
+    EXPECT(is_lost[17] && !is_lost[30] && is_lost[42] && !is_lost[45]);
+    world_end();
+}
+
 enum { GAP_PARTS = 4 };
 
 static void send_part(struct machine *m, int part, int batch)
@@ -457,9 +638,7 @@ static void skip_parts(unsigned lost, int batch, bool is_tiered)
     machine_clean_eagerly(m, true);
     machine_start(m);
     for (int part = 0; part <= GAP_PARTS; part++) {
-        size_t count = 0;
-        while (machine_key(m, BACKUP_LOG, count))
-            count++;
+        size_t count = count_log_objects(m);
         send_part(m, part, batch);
         back_up(m, "T", is_tiered && !part ? 70 : 0);
         keys[part] = must_strdup(machine_key(m, BACKUP_LOG, count));
@@ -541,6 +720,7 @@ static void expect_named(struct machine *m, const char *key)
     struct backup_verifier *verifier = machine_verify(m);
     EXPECT_EQ(backup_verifier_report(verifier)->problem_count, 1);
     EXPECT(strstr(backup_verifier_report(verifier)->problems[0], key));
+    EXPECT(!backup_verifier_report(verifier)->has_key_problem);
     backup_verifier_free(verifier);
 }
 
@@ -622,6 +802,9 @@ TEST(log_repair, a_reader_waits_ten_minutes_for_an_unreachable_backup)
     int64_t waited_ms = m->f->tasks.wall_ms - start_ms;
     EXPECT(waited_ms >= 600000 && waited_ms < 620000);
     store_fixture_expect_said(m->f, "backup.repair_waiting");
+    int64_t gets = m->link.requests[OBJECT_GET];
+    world_run(30000);
+    EXPECT(m->link.requests[OBJECT_GET] - gets < 10); /* It now tries only once a minute. */
     m->link.is_down = false;
     world_run(70000);
     machine_expect(m, "T", 0, 40);
@@ -638,6 +821,102 @@ TEST(log_repair, a_reader_passes_a_record_whose_object_is_missing)
     EXPECT(store_fixture_read(m->f, "T", 0, 17, &body) != READ_FOUND);
     store_fixture_expect_said(m->f, "backup.no_intact_copy");
     buf_done(&body);
+    world_end();
+}
+
+TEST(log_repair, a_short_outage_of_the_backup_is_not_logged_as_a_wait)
+{
+    struct machine *m = with_bad_sector(20000);
+    struct store_damage damage = {.is_certain = true};
+    struct buf copy = BUF_EMPTY;
+    m->writer->repair.is_only_source = false;
+    machine_refuse(m, OBJECT_GET, "/log/");
+    for (int ms = 0; ms < 3000; ms += 100) {
+        EXPECT(backup_writer_read_copy(m->writer, &damage, &copy) != STORE_COPY_NONE);
+        world_run(100);
+    }
+    buf_put_u8(&m->f->said, 0);
+    EXPECT(!strstr((const char *)m->f->said.p, "backup.repair_waiting"));
+    world_end();
+}
+
+/* Returns the number of requests that the search has made. */
+static int64_t expect_copy(struct machine *m, struct appended at, bool keeps_sending)
+{
+    struct store_damage damage = {at.log_offset, .is_certain = true};
+    struct buf copy = BUF_EMPTY;
+    int64_t gets = m->link.requests[OBJECT_GET];
+    enum store_copy result;
+    /* As in a failover group, the caller drives the repair. */
+    m->writer->repair.is_only_source = false;
+    for (int steps = 0;
+         (result = backup_writer_read_copy(m->writer, &damage, &copy)) == STORE_COPY_LATER;
+         steps++) {
+        EXPECT(steps < 1000);
+        if (keeps_sending) store_fixture_append(m->f, "Other", 0, "x");
+        world_run(20);
+    }
+    EXPECT_EQ(result, STORE_COPY_FOUND);
+    const uint8_t *log = sim_fs_peek(m->f->disk, "/store/commitlog/00000000000000000000").p;
+    EXPECT(copy.n >= (size_t)at.size && !memcmp(copy.p, log + at.log_offset, (size_t)at.size));
+    buf_done(&copy);
+    return m->link.requests[OBJECT_GET] - gets;
+}
+
+enum { COPIED_RECORDS = 40 };
+
+/* Each body holds a whole record, as that of a forwarded message can. */
+static struct machine *with_nested_records(size_t object_bytes,
+                                           struct appended out[static COPIED_RECORDS])
+{
+    uint8_t body[1000];
+    struct machine *m = world_begin(1);
+    struct message inner = store_fixture_message("Inner", 0, "x");
+    struct message outer = store_fixture_message("T", 0, "");
+    memset(body, '0', sizeof body);
+    record_encode(&inner, &(struct record_place){7, 0, 1, &inner.born_host},
+                  record_size(&inner, &inner.born_host), body + 100);
+    outer.body = slice_of(body, sizeof body);
+    machine_start(m);
+    m->writer->object_bytes = object_bytes;
+    for (size_t i = 0; i < COPIED_RECORDS; i++)
+        EXPECT_OK(store_fixture_try(m->f, &outer, &out[i]));
+    back_up(m, "T", 0);
+    return m;
+}
+
+TEST(log_repair, a_binary_search_finds_each_record_whatever_the_bodies_hold)
+{
+    struct appended records[COPIED_RECORDS];
+    struct machine *m = with_nested_records(2500, records);
+    for (size_t i = 0; i < COPIED_RECORDS; i++)
+        EXPECT(expect_copy(m, records[i], false) <= 6); /* Of 18 objects, it may span two. */
+    world_end();
+}
+
+TEST(log_repair, finds_records_that_are_larger_than_the_objects)
+{
+    struct appended records[COPIED_RECORDS];
+    struct machine *m = world_begin(1);
+    char body[1001] = "";
+    machine_start(m);
+    m->writer->object_bytes = 500;
+    for (size_t i = 0; i < COPIED_RECORDS; i++)
+        records[i] = store_fixture_append(m->f, "T", 0, memset(body, '0', sizeof body - 1));
+    back_up(m, "T", 0);
+    for (size_t i = 0; i < COPIED_RECORDS; i++)
+        expect_copy(m, records[i], false);
+    world_end();
+}
+
+TEST(log_repair, a_slow_search_goes_on_while_points_are_committed)
+{
+    struct appended records[COPIED_RECORDS];
+    struct machine *m = with_nested_records(2500, records);
+    int64_t point = backup_writer_status(m->writer).point;
+    m->link.delay_ms = 1500;
+    EXPECT(expect_copy(m, records[0], true) <= 6);
+    EXPECT(backup_writer_status(m->writer).point > point);
     world_end();
 }
 
@@ -766,5 +1045,60 @@ TEST(verify, names_a_missing_object_and_a_new_upload_repairs_the_newest_point)
     backup_writer_renew(m->writer);
     world_run(POINT_MS);
     machine_expect(restored(newest), "T", 0, 130);
+    world_end();
+}
+
+TEST(verify, counts_all_objects_and_reads_past_missing_ones_of_the_tier)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, true);
+    back_up(m, "T", 130);
+    back_up(m, "T", 0);
+    machine_stop_writer(m);
+    int missing = 0;
+    for (; find_key("/data-0"); missing++)
+        fake_bucket_delete(test_bucket, find_key("/data-0"));
+    struct backup_verifier *verifier = machine_verify(m);
+    const struct verify_report *report = backup_verifier_report(verifier);
+    EXPECT_EQ(missing, 2);
+    EXPECT_EQ(report->problem_count, missing);
+    EXPECT(report->has_read_all && report->has_tier_problem);
+    EXPECT_EQ(report->total_objects, report->objects);
+    backup_verifier_free(verifier);
+    world_end();
+}
+
+TEST(verify, gives_up_when_the_tier_cannot_be_read)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, true);
+    back_up(m, "T", 130);
+    back_up(m, "T", 0);
+    machine_refuse(m, OBJECT_GET, "/data-0");
+    struct backup_verifier *verifier = machine_verify(m);
+    const struct verify_report *report = backup_verifier_report(verifier);
+    EXPECT_EQ(report->problem_count, 1);
+    EXPECT(!report->has_read_all && !report->has_tier_problem);
+    backup_verifier_free(verifier);
+    world_end();
+}
+
+static void fail_if_done(void *ctx)
+{
+    fail_msg("the verification %p has ended", ctx);
+}
+
+TEST(verify, can_be_stopped_while_later_objects_wait_for_an_earlier_one)
+{
+    struct machine *m = world_begin(1);
+    struct backup_verifier *verifier = NULL;
+    struct backup_source source = machine_source(m);
+    back_up(m, "T", 130);
+    machine_refuse(m, OBJECT_GET, machine_key(m, BACKUP_LOG, 0));
+    EXPECT_OK(backup_verifier_start(&source, m->identity.lineage, fail_if_done, m, &verifier));
+    world_run(1000);
+    EXPECT_EQ(backup_verifier_report(verifier)->objects, 0);
+    backup_verifier_free(verifier);
+    world_run(20000);
     world_end();
 }

@@ -1,5 +1,9 @@
 #include "backup/backup_fixture.h"
 
+#include "backup/writer_state.h"
+
+#include <stdio.h>
+
 static const struct restore_options newest = {0};
 
 static struct machine *begin_with(int messages)
@@ -355,6 +359,170 @@ TEST(writer, sweeps_more_objects_than_one_listing_has)
     world_run(EXPIRY_MS);
     EXPECT(!machine_key(m, BACKUP_POINTS, 1));
     machine_expect_exact_backup(m);
+    world_end();
+}
+
+TEST(writer, the_lag_is_the_age_of_what_can_be_restored)
+{
+    struct machine *m = begin_with(10);
+    m->link.is_down = true;
+    machine_send(m, "T", 1);
+    world_run(20000);
+    struct backup_status status = backup_writer_status(m->writer);
+    EXPECT(status.lag_ms >= 20000);
+    EXPECT_EQ(status.lag_ms, m->f->tasks.wall_ms - status.restorable_ms);
+    world_end();
+}
+
+TEST(writer, with_a_heartbeat_an_idle_store_gets_a_point_every_6_seconds)
+{
+    struct machine *m = world_begin(1);
+    m->has_heartbeat = true;
+    back_up(m, "T", 1);
+    int64_t point = backup_writer_status(m->writer).point;
+    world_run(60000);
+    EXPECT_EQ(backup_writer_status(m->writer).point, point + 10);
+    world_end();
+}
+
+TEST(writer, uploads_the_state_when_it_changes_and_not_with_each_point)
+{
+    static char text[20001];
+    struct machine *m = begin_with(1);
+    m->state = memset(text, 's', sizeof text - 1);
+    world_run(POINT_MS);
+    EXPECT_TEXT(sim_fs_peek(restored(newest)->f->disk, "/store/config/state"), text);
+    int64_t bytes = m->link.bytes_put;
+    back_up(m, "T", 1);
+    EXPECT(m->link.bytes_put - bytes < 3000);
+    world_end();
+}
+
+TEST(writer, uploads_only_the_compacted_messages_that_have_newly_left_the_log)
+{
+    struct machine *m = world_begin(1);
+    m->reserved_ms = INT32_MAX;
+    machine_clean_eagerly(m, false);
+    machine_start(m);
+    machine_send_keyed(m, "C", "one");
+    machine_send(m, "T", 70);
+    machine_send_keyed(m, "C", "two"); /* It is in the second log file when the first one goes. */
+    back_up(m, "T", 0);
+    back_up(m, "T", 70);
+    EXPECT_EQ(fake_bucket_find(test_bucket, machine_key(m, BACKUP_COMPACTED, 1))->n,
+              fake_bucket_find(test_bucket, machine_key(m, BACKUP_COMPACTED, 0))->n);
+    struct machine *result = restored(newest);
+    EXPECT_EQ(store_fixture_min(result->f, "C", 0), 2);
+    EXPECT_OK(store_set_compacted(result->f->store, SLICE("C"), true, false));
+    store_fixture_expect(result->f, "C", 0, 0, "one");
+    store_fixture_expect(result->f, "C", 0, 1, "two");
+    world_end();
+}
+
+TEST(writer, compacted_queues_that_exceed_one_object_get_several)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, false);
+    machine_start(m);
+    m->writer->object_bytes = 2000;
+    for (int i = 0; i < 20; i++) {
+        char key[8];
+        snprintf(key, sizeof key, "k%d", i);
+        machine_send_keyed(m, "C", key);
+        machine_send_keyed(m, "D", key);
+    }
+    back_up(m, "T", 70);
+    EXPECT(machine_key(m, BACKUP_COMPACTED, 1));
+    struct machine *result = restored(newest);
+    for (const char *const *topic = (const char *const[]){"C", "D", NULL}; *topic; topic++) {
+        EXPECT_OK(store_set_compacted(result->f->store, slice_text(*topic), true, false));
+        store_fixture_expect(result->f, *topic, 0, 19, "k19");
+    }
+    world_end();
+}
+
+TEST(writer, a_new_lineage_holds_the_whole_tier_during_its_first_retention_period)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, true);
+    store_fixture_open(m->f);
+    machine_send(m, "T", 70);
+    world_run(2 * (int64_t)POINT_MS);
+    store_delete_topic(m->f->store, SLICE("T"));
+    world_run(POINT_MS);
+    m->reserved_ms = INT32_MAX;
+    machine_start(m);
+    world_run(EXPIRY_MS);
+    EXPECT(find_key("/data-0"));
+    m->reserved_ms = 0;
+    world_run(EXPIRY_MS);
+    EXPECT(!find_key("/data-0"));
+    world_end();
+}
+
+static void run_until_next_point(struct machine *m)
+{
+    int64_t point = backup_writer_status(m->writer).point;
+    for (int ms = 0; backup_writer_status(m->writer).point == point; ms += 20) {
+        EXPECT(ms < EXPIRY_MS);
+        world_run(20);
+    }
+}
+
+TEST(writer, deletes_expired_points_at_the_next_check_however_long_the_retention)
+{
+    enum { HOUR_MS = 3600000 };
+    struct machine *m = begin_with(1);
+    m->reserved_ms = 10 * (int64_t)HOUR_MS;
+    back_up(m, "T", 1);
+    fake_tasks_advance(&m->f->tasks, m->reserved_ms + HOUR_MS);
+    run_until_next_point(m);
+    world_run(BACKUP_CHECK_MS + POINT_MS);
+    EXPECT(!machine_key(m, BACKUP_POINTS, 1));
+    world_end();
+}
+
+TEST(writer, the_first_point_after_refused_uploads_keeps_none_that_were_deleted_meanwhile)
+{
+    struct machine *m = begin_with(1);
+    back_up(m, "T", 1);
+    back_up(m, "T", 1);
+    machine_refuse(m, OBJECT_PUT, "/");
+    machine_send(m, "T", 1);
+    int64_t lists = m->link.requests[OBJECT_LIST];
+    world_run(EXPIRY_MS);
+    EXPECT(!machine_key(m, BACKUP_POINTS, 1));
+    /* Each check lists the points, and then sweeps four directories. */
+    EXPECT(m->link.requests[OBJECT_LIST] - lists <= 5 * EXPIRY_MS / BACKUP_CHECK_MS);
+    machine_refuse(m, OBJECT_PUT, NULL);
+    run_until_next_point(m);
+    machine_stop_writer(m);
+    machine_expect_exact_backup(m);
+    world_end();
+}
+
+TEST(writer, a_take_over_from_any_owner_holds_only_for_the_one_that_it_finds)
+{
+    struct machine *old = begin_with(10), *site = replica_of(old, 1);
+    machine_stop_writer(old);
+    site->identity.owner = site->identity.replaces = 77;
+    back_up(site, "T", 1);
+    EXPECT_EQ(site->identity.lineage, old->identity.lineage);
+    EXPECT_EQ(site->identity.replaces, old->identity.owner);
+    machine_expect(restored(newest), "T", 0, 11);
+    world_end();
+}
+
+TEST(writer, a_promoted_slave_continues_the_latest_of_the_lineages_that_fit_its_log)
+{
+    struct machine *m = begin_with(10);
+    machine_stop_writer(m);
+    m->identity = (struct backup_identity){.lineage = 77, .owner = 78};
+    back_up(m, "T", 1);
+    machine_stop_writer(m);
+    m->identity = (struct backup_identity){0};
+    back_up(m, "T", 1);
+    EXPECT_EQ(m->identity.lineage, 77);
     world_end();
 }
 
