@@ -130,6 +130,8 @@ room(store
     reconfigure_test.c
     trace_fixture.c
     store_test.c
+    backup/gaps_test.c
+    backup/source_test.c
     cleaning/clean_test.c
     cleaning/cleaning_fixture.c
     cleaning/holds_test.c

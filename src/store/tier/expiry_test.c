@@ -3,6 +3,7 @@
 #include "store/tier/manifest/objects.h"
 #include "store/tier/repack.h"
 #include "store/tier/upload.h"
+#include "store/tier_inventory.h"
 
 #include <stdio.h>
 
@@ -355,6 +356,26 @@ TEST(tier_expiry, keeps_what_was_sent_straight_to_a_light_queue_for_the_usual_ti
     finish(g);
 }
 
+TEST(tier_expiry, a_rewrite_keeps_light_queues_and_separates_topics_by_their_retention)
+{
+    struct tier_group *g = group_open(STORE_ALONE);
+    struct store_fixture *f = g->members[0];
+    send_light(f, "Parent", "0 ");
+    group_send(f, "Long", 1, 1);
+    send_light(f, "Parent", "1 ");
+    group_offload(g, f);
+    group_keep_hours(f, "Parent", 200);
+    group_keep_hours(f, "Long", 5000);
+    group_age(g, 100);
+    group_run(g, 2 * (int64_t)GROUP_GRACE_MS);
+    EXPECT(tier_segment_at(f->store, 0)->stored_bytes < f->options.log_file_bytes / 4);
+    EXPECT_EQ(tier_segment_at(f->store, 0)->data_objects, 2);
+    group_expect(f, "%LMQ%a", 0, 2, 0);
+    group_expect(f, "Parent", 0, 2, 0);
+    group_expect(f, "Long", 0, 1, 1);
+    group_free(g);
+}
+
 TEST(tier_expiry, names_a_corrupt_table_and_goes_on)
 {
     struct tier_group *g = open_with_history();
@@ -493,6 +514,22 @@ static int count_reads(struct tier_group *g, const char *topic, int64_t offset, 
     return c.reads;
 }
 
+TEST(tier_search, a_reader_that_goes_on_reads_one_row_for_each_segment_and_none_to_repeat)
+{
+    enum { FILES = 16 };
+    struct tier_group *g = group_open(STORE_ALONE);
+    for (int i = 0; i < FILES; i++) {
+        group_send(g->members[0], "T", 1, 1);
+        group_offload(g, g->members[0]);
+    }
+    for (int i = 0; i < FILES; i++) {
+        EXPECT(count_reads(g, "T", i, i) <= 1);
+        if (i == FILES / 2) group_offload(g, g->members[0]); /* A new manifest costs nothing. */
+        EXPECT_EQ(count_reads(g, "T", i, i), 0);
+    }
+    group_free(g);
+}
+
 TEST(tier_search, finds_sparse_and_dense_queues_in_few_reads)
 {
     enum { FILES = 256, GAP = 51 };
@@ -575,4 +612,155 @@ TEST(tier_expiry, a_longer_rule_does_not_bring_back_what_a_full_bucket_has_lost)
         quota.bytes = INT64_MAX;
         finish(g);
     }
+}
+
+TEST(tier_expiry, a_bucket_that_refuses_a_manifest_for_a_short_time_is_not_taken_for_full)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    group_refuse(g, 0, OBJECT_PUT, "/manifests/");
+    group_age(g, 65);
+    EXPECT(!sim_fs_peek(f->disk, "/store/tier-freed").p);
+    group_run(g, GROUP_GRACE_MS / 2);
+    EXPECT(sim_fs_peek(f->disk, "/store/tier-freed").p);
+    group_free(g);
+}
+
+TEST(tier_expiry, hidden_messages_leave_the_size_and_are_hidden_only_once)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    struct tier_size all = store_tier_topic_size(f->store, SLICE("T"));
+    group_keep_hours(f, "T", 5);
+    group_age(g, 0);
+    EXPECT_EQ(stored_from(f), 0);
+    struct tier_size shown = store_tier_topic_size(f->store, SLICE("T"));
+    EXPECT_EQ(shown.messages, 50);
+    EXPECT(shown.bytes >= all.bytes / 2 && shown.bytes < all.bytes * 51 / 100);
+    uint64_t expiries = store_expiry_count(f->store);
+    group_age(g, 0);
+    EXPECT_EQ(store_expiry_count(f->store), expiries);
+    group_free(g);
+}
+
+TEST(tier_expiry, hiding_more_reads_no_table_of_what_is_hidden_already)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    f->options.clean.reserved_ms = 48 * GROUP_HOUR_MS; /* The undo time. */
+    restart(f, 5);
+    group_age(g, 0);
+    EXPECT_EQ(store_fixture_min(f, "T", 0), 50);
+    group_refuse(g, 0, OBJECT_GET, "/segments/00000000000000000000-");
+    group_age(g, 10);
+    EXPECT_EQ(store_fixture_min(f, "T", 0), 100);
+    group_free(g);
+}
+
+static void hold_backlog(void *store)
+{
+    store_hold_tiered_backlog(store, "a backlog", 0);
+}
+
+static bool has_first_record(struct store_fixture *f)
+{
+    struct pinned record = {.release = NULL};
+    bool is_found;
+    do {
+        err_t e = store_record_at(f->store, 0, &record);
+        is_found = !e;
+        err_free(e);
+    } while (tier_fixture_retry(f));
+    pin_release(&record);
+    return is_found;
+}
+
+TEST(tier_expiry, a_hidden_record_is_found_by_its_log_offset_only_under_a_backlog_hold)
+{
+    for (int holds = 0; holds < 2; holds++) {
+        struct tier_group *g = open_with_history();
+        struct store_fixture *f = g->members[0];
+        if (holds) store_on_cleaning(f->store, hold_backlog, f->store);
+        group_keep_hours(f, "T", 5);
+        group_age(g, 0);
+        EXPECT_EQ(has_first_record(f), holds);
+        group_run(g, 4 * (int64_t)GROUP_GRACE_MS); /* The undo time ends. */
+        EXPECT_EQ(store_fixture_min(f, "T", 0), 50);
+        EXPECT_EQ(has_first_record(f), holds);
+        group_free(g);
+    }
+}
+
+TEST(tier_sweep, a_backup_that_needs_only_the_newest_manifest_does_not_shorten_the_grace_time)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    struct tier_position before = group_position(f);
+    struct tier_walk walk;
+    store_tier_pin(f->store, before);
+    group_run(g, GROUP_GRACE_MS);
+    store_delete_topic(f->store, SLICE("T"));
+    group_run(g, 2000);
+    store_tier_pin(f->store, group_position(f));
+    group_run(g, GROUP_GRACE_MS - 4000);
+    EXPECT_OK(group_walk(g, before, &walk));
+    buf_done(&walk.manifest);
+    group_free(g);
+}
+
+TEST(tier_sweep, goes_on_after_a_full_listing_and_reports_a_refused_deletion)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    char key[OBJECT_KEY_BYTES];
+    tier_key_in_lineage("c/b/", group_position(f).lineage, "notes-", key);
+    for (size_t i = 0, end = strlen(key); i < OBJECT_LIST_MAX; i++) {
+        snprintf(key + end, sizeof key - end, "%zu", i);
+        fake_bucket_put(g->bucket, key, SLICE("x"));
+    }
+    group_refuse(g, 0, OBJECT_DELETE, "/segments/");
+    group_age(g, 100);
+    group_run(g, 3 * (int64_t)GROUP_GRACE_MS);
+    const char *error = store_tier_status(f->store).error;
+    EXPECT(error && strstr(error, "DELETE"));
+    group_refuse(g, 0, OBJECT_DELETE, NULL);
+    group_age(g, 0);
+    EXPECT(!group_key(g, "/segments/", 0) && !store_tier_status(f->store).error);
+    group_free(g);
+}
+
+TEST(tier_sweep, spares_the_objects_of_a_slow_rewrite_which_a_backup_knows_as_pending)
+{
+    struct tier_group *g = group_open(STORE_ALONE);
+    struct store_fixture *f = g->members[0];
+    group_send(f, "Small", 1, 1);
+    group_offload(g, f);
+    store_delete_topic(f->store, SLICE("Filler"));
+    group_refuse(g, 0, OBJECT_PUT, "/index-");
+    group_run(g, 2 * (int64_t)GROUP_GRACE_MS);
+    int64_t pending_ms = store_tier_committed_ms(f->store);
+    EXPECT(pending_ms < f->tasks.wall_ms - GROUP_GRACE_MS / 2);
+    group_refuse(g, 0, OBJECT_PUT, "/segments/00000000000000000000-");
+    for (int i = 0; i < 2; i++)
+        group_offload(g, f);
+    group_run(g, 3 * (int64_t)GROUP_GRACE_MS);
+    EXPECT_EQ(store_tier_committed_ms(f->store), pending_ms);
+    group_refuse(g, 0, OBJECT_PUT, NULL);
+    group_expect_no_leak(g, f);
+    EXPECT_EQ(store_tier_committed_ms(f->store), f->tasks.wall_ms);
+    group_expect(f, "Small", 0, 1, 1);
+    group_free(g);
+}
+
+TEST(tier_expiry, a_manifest_that_is_not_stored_yet_counts_as_pending)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    int64_t deleted_ms = f->tasks.wall_ms;
+    group_refuse(g, 0, OBJECT_PUT, "/manifests/");
+    store_delete_topic(f->store, SLICE("T"));
+    group_run(g, 5000);
+    int64_t pending_ms = store_tier_committed_ms(f->store);
+    EXPECT(pending_ms >= deleted_ms && pending_ms <= deleted_ms + 2000);
+    group_free(g);
 }

@@ -43,6 +43,19 @@ void group_free(struct tier_group *g)
     free(g);
 }
 
+static bool admit_others(void *ctx, const struct object_call *call)
+{
+    const struct group_refusal *refusal = ctx;
+    return call->method != refusal->method || !strstr(call->key, refusal->text);
+}
+
+void group_refuse(struct tier_group *g, int member, enum object_method method, const char *text)
+{
+    g->refusals[member] = (struct group_refusal){method, text};
+    g->links[member].admits = text ? admit_others : NULL;
+    g->links[member].ctx = &g->refusals[member];
+}
+
 void group_run(struct tier_group *g, int64_t ms)
 {
     for (; ms > 0; ms -= STEP_MS) {

@@ -15,6 +15,10 @@ struct tier_group {
     struct fake_bucket *bucket;
     struct fake_bucket_link links[GROUP_SIZE];
     struct store_fixture *members[GROUP_SIZE];
+    struct group_refusal {
+        enum object_method method;
+        const char *text;
+    } refusals[GROUP_SIZE];
 };
 
 /* No store is open yet. In a replicated mode all but the first are replicas. */
@@ -22,6 +26,9 @@ struct tier_group *group_new(uint64_t seed, enum store_replication mode);
 /* As group_new(), and opens the first store as the leader of epoch 1. */
 struct tier_group *group_open(enum store_replication mode);
 void group_free(struct tier_group *g);
+
+/* Lets a member's requests of that method fail if their key contains the text. NULL ends that. */
+void group_refuse(struct tier_group *g, int member, enum object_method method, const char *text);
 
 void group_run(struct tier_group *g, int64_t ms);
 /* Moves the wall clocks, and runs for a few rounds of cleaning. */

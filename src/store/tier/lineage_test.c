@@ -141,18 +141,12 @@ TEST(tier_lineage, a_replica_with_a_full_disk_finds_newer_manifests_itself)
     group_free(g);
 }
 
-static bool refuse_manifests(void *ctx, const struct object_call *call)
-{
-    (void)ctx;
-    return call->method != OBJECT_PUT || !strstr(call->key, "/manifests/");
-}
-
 TEST(tier_lineage, a_deposed_writer_cannot_commit_under_a_number_that_was_swept)
 {
     struct tier_group *g = open_with_history(STORE_FAILOVER);
     struct store_fixture *old = g->members[0], *next = g->members[1];
     int64_t log_min = store_log_min(old->store);
-    g->links[0].admits = refuse_manifests;
+    group_refuse(g, 0, OBJECT_PUT, "/manifests/");
     group_send(old, "T", 50, 1);
     join(old, next);
     group_run(g, 10000);
@@ -176,6 +170,7 @@ TEST(tier_lineage, an_unclean_election_begins_a_lineage_that_deletes_the_lost_me
     join(old, next);
     group_send(old, "T", 50, 2);
     group_offload(g, old);
+    struct tier_position left = group_position(old);
     group_promote(next, 2);
     group_send(next, "T", 100, 1); /* Its log is now as long, and differs. */
     g->links[1].is_down = false;
@@ -190,6 +185,8 @@ TEST(tier_lineage, an_unclean_election_begins_a_lineage_that_deletes_the_lost_me
     join(next, old);
     group_run(g, 5000);
     group_expect(old, "T", 0, 150, 1);
+    store_tier_follow(old->store, left); /* The log that it has copied still names that one. */
+    EXPECT_EQ(group_position(old).lineage, group_position(next).lineage);
     group_free(g);
 }
 
@@ -462,12 +459,6 @@ TEST(tier_lineage, a_restored_copy_takes_over_after_it_has_run_and_moved)
     group_free(g);
 }
 
-static bool refuse_writes(void *ctx, const struct object_call *call)
-{
-    (void)ctx;
-    return call->method != OBJECT_PUT;
-}
-
 TEST(tier_lineage, an_empty_bucket_that_refuses_writes_stops_no_local_traffic)
 {
     for (int has_group = 0; has_group < 2; has_group++) {
@@ -476,7 +467,7 @@ TEST(tier_lineage, an_empty_bucket_that_refuses_writes_stops_no_local_traffic)
         store_fixture_close(f);
         EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/" TIER_LOCAL_FILE));
         struct fake_bucket *empty = g->links[0].bucket = fake_bucket_new(2);
-        g->links[0].admits = refuse_writes;
+        group_refuse(g, 0, OBJECT_PUT, "/");
         store_fixture_open(f);
         store_tier_set_epoch(f->store, has_group);
         group_run(g, 5000);
@@ -605,9 +596,12 @@ TEST(tier_lineage, another_bucket_needs_the_operators_consent)
     EXPECT_EQ(state_of(f), TIER_MISSING);
     EXPECT_EQ(fake_bucket_count(other, ""), 0);
     EXPECT_EQ(store_fixture_min(f, "T", 0), 0);
+    int64_t number = group_position(f).number;
     store_fixture_close(f);
     consent_to_loss(f);
     store_fixture_open(f);
+    group_run(g, 100);
+    EXPECT(group_position(f).number > number);
     group_offload(g, f);
     group_expect(f, "T", 50, 100, 1);
     group_free(g);
@@ -757,6 +751,8 @@ TEST(tier_lineage, an_unclean_leader_keeps_what_a_lineage_that_it_missed_has_rew
     group_promote(g->members[2], 3);
     group_run(g, 5 * GROUP_GRACE_MS);
     expect_small_topic(g->members[2]);
+    store_delete_topic(g->members[2]->store, SLICE("T"));
+    group_expect_no_leak(g, g->members[2]);
     group_free(g);
 }
 
@@ -797,6 +793,253 @@ TEST(tier_lineage, a_restored_copy_follows_the_rewrites_of_its_source_and_of_a_s
         expect_no_write(g, 1);
         group_free(g);
     }
+}
+
+TEST(tier_lineage, an_unclean_leader_numbers_on_and_serves_nothing_that_has_expired_meanwhile)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *old = g->members[0], *next = g->members[1];
+    group_age(g, 60);
+    send_to_tier(g, old, 50);
+    join(old, next);
+    group_keep_hours(next, "T", 1000);
+    group_run(g, 1000);
+    send_to_tier(g, old, 50);
+    group_age(g, 20);
+    group_expect(old, "T", 50, 150, 1);
+    int64_t number = group_position(old).number;
+    store_fixture_kill(old);
+    group_promote(next, 2);
+    group_run(g, 1000);
+    EXPECT(group_position(next).number > number);
+    group_expect(next, "T", 50, 100, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, an_idle_leader_stops_within_a_sixth_of_the_grace_time_after_a_later_claim)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    join(g->members[0], g->members[1]);
+    group_run(g, 1000);
+    group_promote(g->members[1], 2);
+    group_run(g, GROUP_GRACE_MS / 6 + 2000);
+    EXPECT_EQ(state_of(g->members[0]), TIER_FENCED);
+    EXPECT_EQ(state_of(g->members[1]), TIER_WRITING);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_leader_leaves_the_lineage_to_a_snapshot_that_writes_with_its_epoch)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *original = g->members[0], *snapshot = g->members[1];
+    uint64_t lineage = group_position(original).lineage;
+    group_copy_disk(original, snapshot);
+    store_fixture_open(snapshot);
+    group_promote(snapshot, 1);
+    group_run(g, GROUP_GRACE_MS / 2);
+    EXPECT(group_position(original).lineage != lineage);
+    group_expect(original, "T", 0, 50, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_promoted_slave_continues_its_queues_and_its_masters_lineage)
+{
+    struct tier_group *g = open_with_history(STORE_CLASSIC);
+    struct store_fixture *master = g->members[0], *slave = g->members[1];
+    uint64_t lineage = group_position(master).lineage;
+    store_fixture_open(slave);
+    group_replicate(master, slave);
+    group_run(g, 1000);
+    for (int i = 0; i < 2;
+         i++) { /* Each start writes a manifest, of which the slave is not told. */
+        store_fixture_close(master);
+        store_fixture_open(master);
+        group_run(g, 1000);
+    }
+    store_fixture_kill(master);
+    group_promote(slave, 0);
+    EXPECT_EQ(store_next_offset(slave->store, SLICE("T"), 0), 50);
+    group_run(g, 1000);
+    EXPECT_EQ(state_of(slave), TIER_WRITING);
+    EXPECT_EQ(group_position(slave).lineage, lineage);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_follower_with_a_current_manifest_still_tests_its_access_after_a_start)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *replica = g->members[1];
+    join(g->members[0], replica);
+    group_run(g, 1000);
+    store_fixture_close(replica);
+    g->links[1].is_down = true;
+    join(g->members[0], replica);
+    EXPECT_EQ(store_tier_access(replica->store), TIER_ACCESS_UNTESTED);
+    group_run(g, 1000);
+    EXPECT_EQ(store_tier_access(replica->store), TIER_ACCESS_FAILS);
+    g->links[1].is_down = false;
+    group_run(g, 6000);
+    EXPECT_EQ(store_tier_access(replica->store), TIER_ACCESS_WORKS);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_restored_replica_returns_to_its_source_only_when_that_is_its_leader)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct tier_position source = group_position(g->members[0]);
+    struct store_fixture *replica = restore(g, 1, false);
+    open_as_old_copy(replica);
+    store_tier_follow(replica->store, source);
+    group_run(g, 1000);
+    EXPECT(group_position(replica).lineage != source.lineage);
+    store_tier_follow_source(replica->store);
+    pair_confirm(replica, store_log_max(replica->store));
+    group_run(g, 1000);
+    EXPECT_EQ(store_tier_status(replica->store).position.lineage, source.lineage);
+    expect_no_write(g, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_take_over_ignores_what_its_log_says_of_a_leader_that_was_a_copy)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *heir = restore(g, 1, true), *copy = restore(g, 2, false);
+    store_fixture_open(heir);
+    store_fixture_open(copy);
+    store_tier_follow(heir->store, group_position(copy));
+    EXPECT(!store_is_copy(heir->store) && store_is_copy(copy->store));
+    group_free(g);
+}
+
+TEST(tier_lineage, a_rejoined_replica_stays_in_its_leaders_lineage_after_a_restart)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *leader = g->members[0], *replica = g->members[1];
+    copy_files(leader, replica);
+    EXPECT_OK(fs_put_file(sim_fs_disk(replica->disk), "/store/" REJOIN_FILE, SLICE("")));
+    store_fixture_open(replica);
+    EXPECT_OK(store_join_group(replica->store, 7));
+    group_send(leader, "T", 1, 1);
+    group_replicate(leader, replica);
+    group_run(g, 1000);
+    store_fixture_close(replica);
+    store_fixture_open(replica);
+    EXPECT_EQ(store_tier_status(replica->store).position.lineage, group_position(leader).lineage);
+    group_free(g);
+}
+
+TEST(tier_lineage, the_copied_files_of_a_follower_open_only_if_its_manifest_reaches_its_log)
+{
+    for (int is_stale = 0; is_stale < 2; is_stale++) {
+        struct tier_group *g = open_with_history(STORE_FAILOVER);
+        struct store_fixture *leader = g->members[0], *follower = g->members[1];
+        struct store_fixture *copy = g->members[2];
+        struct buf early = BUF_EMPTY;
+        join(leader, follower);
+        group_run(g, 1000);
+        buf_put_slice(&early, sim_fs_peek(follower->disk, "/store/" TIER_LOCAL_FILE));
+        group_send(leader, "T", 30, 1);
+        group_replicate(leader, follower);
+        group_run(g, 5000);
+        group_replicate(leader, follower);
+        group_run(g, 5000);
+        copy_files(follower, copy);
+        struct fs *fs = sim_fs_disk(copy->disk);
+        if (is_stale) EXPECT_OK(fs_put_file(fs, "/store/" TIER_LOCAL_FILE, buf_slice(&early)));
+        err_t e = store_open(&copy->options, fs, &copy->tasks.tasks, &copy->store);
+        if (is_stale)
+            EXPECT_ERR(e, ERR_CONFIG);
+        else
+            EXPECT_OK(e);
+        buf_done(&early);
+        group_free(g);
+    }
+}
+
+/* --- The original's cluster --- */
+
+#define OWN_CLUSTER SLICE("name server 10.0.0.1:9876\n")
+
+static enum copy_state saved_copy_state(struct store_fixture *f)
+{
+    enum copy_state state = COPY_NONE;
+    EXPECT_OK(copy_state_load(sim_fs_disk(f->disk), "/store", &state));
+    return state;
+}
+
+TEST(tier_copy, refuses_the_name_server_of_its_original_and_counts_as_used_in_another_cluster)
+{
+    struct tier_group *g = open_with_history(STORE_ALONE);
+    struct store_fixture *original = g->members[0], *copy = g->members[1];
+    struct store_cluster own = {OWN_CLUSTER}, other = {SLICE("name server 10.0.0.2:9876\n")};
+    EXPECT_OK(store_enter_cluster(original->store, own.addresses));
+    copy_files(original, copy);
+    store_fixture_open(copy);
+    EXPECT_EQ(saved_copy_state(copy), COPY_UNUSED);
+    EXPECT_OK(store_check_cluster(original->store, &own));
+    EXPECT_ERR(store_check_cluster(copy->store, &own), ERR_CONFIG);
+    EXPECT_OK(store_check_cluster(copy->store, &other));
+    EXPECT_OK(store_enter_cluster(copy->store, other.addresses));
+    EXPECT_EQ(saved_copy_state(copy), COPY_USED);
+    group_free(g);
+}
+
+TEST(tier_copy, in_the_originals_failover_group_is_accepted_only_as_a_member_of_its_record)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *original = g->members[0], *copy = g->members[1];
+    EXPECT_OK(store_join_group(original->store, 7));
+    EXPECT_OK(store_enter_cluster(original->store, OWN_CLUSTER));
+    copy_files(original, copy);
+    store_fixture_open(copy);
+    EXPECT_OK(store_check_cluster(copy->store, &(struct store_cluster){OWN_CLUSTER, 7, true}));
+    EXPECT_ERR(store_check_cluster(copy->store, &(struct store_cluster){OWN_CLUSTER, 7, false}),
+               ERR_CONFIG);
+    EXPECT_ERR(store_check_cluster(copy->store, &(struct store_cluster){OWN_CLUSTER, 8, true}),
+               ERR_CONFIG);
+    group_free(g);
+}
+
+/* --- Failures and the end --- */
+
+TEST(tier_job, logs_a_lasting_failure_once_a_minute)
+{
+    struct tier_group *g = group_open(STORE_ALONE);
+    struct store_fixture *f = g->members[0];
+    g->links[0].is_down = true;
+    store_fixture_listen(f);
+    group_run(g, 1000);
+    store_fixture_expect_said(f, "tier.retrying");
+    store_fixture_listen(f);
+    group_run(g, 55000);
+    EXPECT_EQ(f->said.n, 0);
+    group_run(g, 10000);
+    store_fixture_expect_said(f, "tier.retrying");
+    group_free(g);
+}
+
+static void note_release(void *is_released)
+{
+    *(bool *)is_released = true;
+}
+
+TEST(tier_job, a_closed_store_is_released_after_its_last_request_and_leaves_no_timer)
+{
+    struct tier_group *g = group_new(1, STORE_ALONE);
+    struct store_fixture *f = g->members[0];
+    bool is_released = false;
+    f->options.released = note_release;
+    f->options.released_ctx = &is_released;
+    g->links[0].is_stalled = true;
+    store_fixture_open(f);
+    group_run(g, 100);
+    EXPECT_OK(store_close(f->store));
+    f->store = NULL;
+    EXPECT(!is_released);
+    fake_tasks_settle(&f->tasks);
+    EXPECT(is_released);
+    EXPECT_EQ(fake_tasks_timers(&f->tasks), 0);
+    group_free(g);
 }
 
 /* --- Random histories --- */

@@ -1,6 +1,7 @@
 #include "kit/test.h"
 #include "store/tier/identity.h"
 #include "store/tier/manifest/objects.h"
+#include "store/tier_inventory.h"
 
 /* Two segments, in a lineage that has taken over another. `table` gets that of the second. */
 static struct manifest *make_sample(struct buf *table)
@@ -133,4 +134,87 @@ TEST(tier_manifest, has_stable_keys)
     EXPECT(parsed.kind == KEY_OBJECT && parsed.object == SEGMENT_INDEX_OBJECT + 2);
     EXPECT(!memcmp(&parsed.id, &id, sizeof id));
     EXPECT_EQ(tier_key_parse("c/b2/", key).kind, KEY_UNKNOWN);
+}
+
+TEST(tier_manifest, hides_the_topic_of_timers_from_release_0_3_0)
+{
+    struct slice name = SLICE("rmq_sys_wheel_timer");
+    struct buf table = BUF_EMPTY, bytes = BUF_EMPTY;
+    struct manifest *m = make_sample(&table);
+    int64_t ms = 1700000000002, data_bytes = 700;
+    struct tier_share share = {name, 0, QUEUE_OF_SINGLES, 0, 2, 100, ms, ms, 8192, {{1}}, true};
+    struct tier_commit commit = {12288, &share, 1, &data_bytes, 1, 1, 300};
+    buf_clear(&table);
+    manifest_add_segment(m, &(struct segment_id){0xb2, 8192, 1, 4, 1}, &commit, &table);
+    EXPECT_OK(manifest_encode(m, &bytes));
+    manifest_unref(&m);
+    EXPECT(!memmem(bytes.p, bytes.n, name.p, name.n));
+    EXPECT_OK(manifest_decode(buf_slice(&bytes), &m));
+    EXPECT(manifest_find_topic(m, name));
+    manifest_unref(&m);
+    buf_done(&bytes);
+    buf_done(&table);
+}
+
+TEST(tier_manifest, a_queue_table_has_the_sizes_of_the_objects_and_no_impossible_number)
+{
+    enum { LAST_SIZE_AT = QUEUE_TABLE_HEADER_BYTES - 8 };
+    static const size_t corrupted[] = {LAST_SIZE_AT, QUEUE_TABLE_HEADER_BYTES + QUEUE_ROW_BYTES};
+    struct buf table = BUF_EMPTY;
+    struct manifest *m = make_sample(&table);
+    EXPECT_EQ(queue_table_object_bytes(buf_slice(&table), &(struct object_set){{2}}), 900);
+    EXPECT_EQ(queue_table_object_bytes(buf_slice(&table), &(struct object_set){{3}}), 1600);
+    for (size_t i = 0; i < sizeof corrupted / sizeof *corrupted; i++) {
+        table.p[corrupted[i]] ^= 0x80;
+        EXPECT(!queue_table_is_valid(buf_slice(&table), &m->segments[1]));
+        table.p[corrupted[i]] ^= 0x80;
+    }
+    manifest_unref(&m);
+    buf_done(&table);
+}
+
+TEST(tier_manifest, owns_the_segments_of_an_ancestor_up_to_a_number)
+{
+    struct manifest *m = manifest_new();
+    m->header.position = (struct tier_position){0xa1, 4};
+    manifest_fork(m, 0xb2, 4);
+    EXPECT(manifest_owns(m, &(struct segment_id){0xa1, .number = 4}));
+    EXPECT(!manifest_owns(m, &(struct segment_id){0xa1, .number = 5}));
+    EXPECT(manifest_owns(m, &(struct segment_id){0xb2, .number = 5}));
+    manifest_unref(&m);
+}
+
+TEST(tier_inventory, connects_two_manifests_of_a_lineage_if_all_between_them_are_listed)
+{
+    char key[OBJECT_KEY_BYTES];
+    struct tier_inventory inventory = {"c/b/"};
+    struct tier_position from = {0xa1, 1};
+    for (int64_t number = 1; number <= 3; number++) {
+        tier_inventory_manifest_key(&inventory, (struct tier_position){0xa1, number}, key);
+        tier_inventory_add(&inventory, key, 100);
+    }
+    EXPECT(tier_inventory_connects(&inventory, from, (struct tier_position){0xa1, 4}));
+    EXPECT(!tier_inventory_connects(&inventory, from, (struct tier_position){0xa1, 5}));
+    EXPECT(!tier_inventory_connects(&inventory, from, (struct tier_position){0xb2, 2}));
+    tier_inventory_done(&inventory);
+}
+
+TEST(tier_inventory, names_the_one_missing_object_of_a_large_segment)
+{
+    enum { OBJECTS = 100, MISSING = 70 };
+    char key[OBJECT_KEY_BYTES];
+    struct tier_inventory inventory = {"c/b/"};
+    struct tier_segment segment = {
+        .id = {0xa1}, .data_objects = OBJECTS, .live = object_set_below(OBJECTS)};
+    struct slice segments = slice_of(&segment, sizeof segment);
+    struct segment_presence presence;
+    for (uint32_t i = 0; i <= OBJECTS; i++) {
+        tier_key_of_object("c/b/", &segment.id, i < OBJECTS ? i : TIER_TABLE_OBJECT, key);
+        if (i != MISSING) tier_inventory_add(&inventory, key, 100);
+    }
+    EXPECT(tier_inventory_next(&inventory, &segments, &presence));
+    EXPECT_EQ(presence.missing_objects, 1);
+    tier_key_of_object("c/b/", &segment.id, MISSING, key);
+    EXPECT_TEXT(slice_text(presence.key), key);
+    tier_inventory_done(&inventory);
 }

@@ -1,6 +1,7 @@
 #include "store/tier/tier_fixture.h"
 
 #include "base/memory_budget.h"
+#include "codec/delay_levels.h"
 #include "codec/stored/record.h"
 #include "object_store/seal.h"
 #include "store/replication/pair_fixture.h"
@@ -9,7 +10,7 @@
 
 #include <stdlib.h>
 
-enum { MIB = 1 << 20, SMALL_CACHE_BYTES = 4 * MIB, DELAY_MS = 30 };
+enum { KIB = 1 << 10, MIB = 1 << 20, SMALL_CACHE_BYTES = 4 * MIB, DELAY_MS = 30 };
 
 static struct fake_bucket_link bucket_link;
 
@@ -546,6 +547,376 @@ TEST(tier_read, a_read_says_how_far_its_last_record_is_behind_the_end_of_the_log
     tier_fixture_read(f, &request, &result);
     EXPECT_EQ(result.messages, 10);
     EXPECT_EQ(result.behind_bytes, store_log_max(f->store) - (int64_t)result.bytes);
+    EXPECT(!result.far_behind);
     read_result_release(&result);
+    free_store(f);
+}
+
+/* --- Single records --- */
+
+TEST(tier_read, a_record_of_several_blocks_takes_one_request_and_one_wait_after_its_index)
+{
+    struct pinned record;
+    struct store_fixture *f = open_store(MIB / 2, 0);
+    err_t e = NULL;
+    fill(f, 1, 1, 200000);
+    do {
+        err_free(e);
+        e = store_record_at(f->store, 0, &record);
+    } while (tier_fixture_retry(f));
+    EXPECT_OK(e);
+    EXPECT_EQ(record.bytes.n, record_total_size(record.bytes.p));
+    EXPECT_EQ(f->fetches, 2);
+    EXPECT_EQ(store_counts(f->store).tier_reads, 2);
+    pin_release(&record);
+    free_store(f);
+}
+
+TEST(tier_read, a_result_has_no_more_than_the_bytes_asked_for)
+{
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    struct read_request request = request_at(0, 0);
+    struct read_result result;
+    fill(f, 1, 20, 1000);
+    request.max_bytes = 3500;
+    tier_fixture_read(f, &request, &result);
+    EXPECT_EQ(take_result(&request, &result), 3);
+    free_store(f);
+}
+
+TEST(tier_read, a_time_is_estimated_from_the_offset_without_a_request)
+{
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    int64_t first_ms = f->tasks.wall_ms;
+    for (int i = 0; i < 4; i++) {
+        append(f, "T", 1, 1, 10);
+        tier_fixture_run(f, 100);
+    }
+    fill(f, 1, 1, 10);
+    for (int64_t offset = 0; offset <= 4; offset++)
+        EXPECT_EQ(store_time_near(f->store, SLICE("T"), 0, offset), first_ms + 100 * offset);
+    EXPECT_EQ(store_counts(f->store).tier_reads, 0);
+    free_store(f);
+}
+
+TEST(tier_read, a_delayed_message_keeps_its_due_time_after_the_levels_have_changed)
+{
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    struct message message = store_fixture_message(DELAY_LEVELS_TOPIC, 0, "x");
+    struct store_entry entry = {0};
+    int64_t due_ms = f->tasks.wall_ms + delay_levels_ms(&delay_levels_default, 1);
+    message.delay_level = 1;
+    EXPECT_OK(store_fixture_try(f, &message, &(struct appended){0}));
+    fill(f, 1, 1, 10);
+    store_fixture_close(f);
+    f->options.delay_levels = (struct delay_levels){1, {77000}};
+    store_fixture_open(f);
+    do {
+        store_entries(f->store, SLICE(DELAY_LEVELS_TOPIC), 0, 0, 1, &entry);
+    } while (tier_fixture_retry(f));
+    EXPECT_EQ(entry.tag_hash, due_ms);
+    free_store(f);
+}
+
+TEST(tier_read, a_search_by_key_asks_8_segments_at_once_and_finds_each_message_once)
+{
+    enum { SEGMENTS = 16 };
+    struct store_fixture *f = open_store(8 * KIB, 0);
+    struct store_find find = {SLICE("T"), SLICE("k"), .end_ms = INT64_MAX, .max = FIND_MAX};
+    struct message message = store_fixture_message("T", 0, "x");
+    message.properties = SLICE("KEYS\1k\2");
+    for (int i = 0; i < SEGMENTS; i++) {
+        EXPECT_OK(store_fixture_try(f, &message, &(struct appended){0}));
+        append(f, "T", 1, 1, 5000);
+    }
+    fill(f, 1, 1, 10);
+    bucket_link.delay_ms = DELAY_MS;
+    int64_t begin_ms = f->tasks.mono_ms;
+    struct store_found found = tier_fixture_find(f, &find);
+    EXPECT_EQ(found.count, SEGMENTS);
+    for (size_t i = 0; i < found.count; i++) {
+        EXPECT_EQ(record_queue_offset(found.record[i].bytes.p), 2 * i);
+        pin_release(&found.record[i]);
+    }
+    /* One segment after the other would take two requests each. */
+    EXPECT((f->tasks.mono_ms - begin_ms) / DELAY_MS <= 6);
+    free_store(f);
+}
+
+/* --- The cache --- */
+
+/* Returns whether the read had to wait. */
+static bool read_one(struct store_fixture *f, int32_t queue_id, int64_t offset)
+{
+    struct read_request request = request_at(queue_id, offset);
+    struct read_result result;
+    int fetches = f->fetches;
+    request.max_messages = 1;
+    tier_fixture_read(f, &request, &result);
+    take_result(&request, &result);
+    return f->fetches > fetches;
+}
+
+TEST(tier_cache, a_long_sequential_read_does_not_evict_the_block_of_a_scattered_one)
+{
+    struct store_fixture *f = open_store(8 * MIB, SMALL_CACHE_BYTES);
+    append(f, "T", 2, 1, 100);
+    fill(f, 1, 120, 50000);
+    EXPECT(read_one(f, 1, 0));
+    expect_messages(f, 0, 0, 100);
+    EXPECT(!read_one(f, 1, 0));
+    free_store(f);
+}
+
+TEST(tier_cache, keeps_what_was_read_until_it_has_been_idle_for_two_minutes)
+{
+    struct store_fixture *f = open_store(MIB, 0);
+    fill(f, 4, 4, 50000);
+    for (int32_t id = 0; id < 4; id++)
+        read_one(f, id, 0);
+    for (int32_t id = 0; id < 4; id++)
+        EXPECT(!read_one(f, id, 0));
+    EXPECT(store_counts(f->store).tier_cache_bytes > 4 * (uint64_t)TIER_BLOCK_BYTES);
+    for (int minutes = 0; minutes < 2; minutes++)
+        fake_tasks_advance(&f->tasks, 60000);
+    tier_fixture_run(f, 100);
+    EXPECT_EQ(store_counts(f->store).tier_cache_bytes, 0);
+    free_store(f);
+}
+
+/* --- Read-ahead --- */
+
+/* The downloads of readers. */
+static struct traffic {
+    int data_requests, other_requests;
+    int64_t data_bytes, largest_bytes;
+} traffic;
+
+static bool count_traffic(void *ctx, const struct object_call *call)
+{
+    (void)ctx;
+    if (call->method != OBJECT_GET || !call->size) return true;
+    bool is_data = strstr(call->key, "/data-");
+    traffic.data_requests += is_data;
+    traffic.other_requests += !is_data;
+    traffic.data_bytes += is_data ? call->size : 0;
+    if (call->size > traffic.largest_bytes) traffic.largest_bytes = call->size;
+    return true;
+}
+
+static void watch_traffic(void)
+{
+    traffic = (struct traffic){0};
+    bucket_link.delay_ms = DELAY_MS;
+    bucket_link.admits = count_traffic;
+}
+
+static int64_t requested_blocks(void)
+{
+    return traffic.data_bytes / (TIER_BLOCK_BYTES + SEAL_OVERHEAD_BYTES);
+}
+
+/* Takes one result, and then spends the time of so many requests on it. */
+static void take_step(struct store_fixture *f, struct read_request *request, int requests)
+{
+    struct read_result result;
+    tier_fixture_read(f, request, &result);
+    request->offset = take_result(request, &result);
+    tier_fixture_run(f, (int64_t)requests * DELAY_MS);
+}
+
+/* Messages of this body take an eighth of a block. */
+enum { EIGHTH_BODY_BYTES = TIER_BLOCK_BYTES / 8 - 102 };
+
+TEST(tier_ahead, a_first_read_gets_only_its_result_and_later_ones_16_times_what_was_read)
+{
+    struct store_fixture *f = open_store(4 * MIB, 64 * MIB);
+    struct read_request request = request_at(0, 0);
+    fill(f, 1, 480, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    request.max_messages = 8;
+    take_step(f, &request, 3);
+    EXPECT_EQ(requested_blocks(), 2); /* The queue does not begin with a block. */
+    for (int64_t blocks_read = 2; blocks_read <= 3; blocks_read++) {
+        take_step(f, &request, 3);
+        EXPECT(llabs(requested_blocks() - 16 * blocks_read) <= 4);
+    }
+    free_store(f);
+}
+
+TEST(tier_ahead, a_first_read_of_several_blocks_takes_one_request_for_all_its_records)
+{
+    struct store_fixture *f = open_store(MIB, 64 * MIB);
+    struct read_request request = request_at(0, 0);
+    fill(f, 1, 100, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    request.max_messages = 100;
+    take_step(f, &request, 3);
+    EXPECT_EQ(request.offset, 32); /* Four blocks, which is max_bytes. */
+    EXPECT_EQ(requested_blocks(), 5);
+    EXPECT_EQ(traffic.data_requests, 1);
+    free_store(f);
+}
+
+TEST(tier_ahead, a_steady_consumer_waits_only_at_its_start_and_gets_whole_downloads)
+{
+    struct store_fixture *f = open_store(8 * MIB, 16 * MIB);
+    struct read_request request = request_at(0, 0);
+    fill(f, 1, 1000, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    while (request.offset < 1000)
+        take_step(f, &request, 1);
+    EXPECT_EQ(f->fetches, 2); /* For the index, and for the first records. */
+    EXPECT_EQ(requested_blocks(), 126);
+    /* The 16 downloads share a quarter of the cache, so each has four blocks. */
+    EXPECT_EQ(traffic.largest_bytes / TIER_BLOCK_BYTES, 4);
+    EXPECT_EQ(traffic.data_requests, 32);
+    free_store(f);
+}
+
+TEST(tier_ahead, a_fast_consumer_has_the_indexes_of_later_segments_before_it_needs_them)
+{
+    struct store_fixture *f = open_store(MIB / 8, 64 * MIB);
+    fill(f, 1, 600, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    int64_t segments = store_tier_status(f->store).segments;
+    /* Without read-ahead, each segment takes three requests in a row. */
+    EXPECT(consume_all(f, 1, 64 * MIB) <= segments / 3);
+    EXPECT_EQ(traffic.data_requests, segments);
+    EXPECT_EQ(traffic.other_requests, 2 * segments);
+    free_store(f);
+}
+
+TEST(tier_ahead, indexes_are_requested_further_ahead_than_records_but_within_a_bound)
+{
+    struct store_fixture *f = open_store(MIB / 2, 64 * MIB);
+    struct read_request request = request_at(0, 0);
+    fill(f, 1, 750, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    request.max_messages = 4;
+    /* Each read widens the window by one segment. A segment has an index and a queue table. */
+    for (int64_t reads = 1; reads <= 3; reads++) {
+        take_step(f, &request, 4);
+        EXPECT_EQ(traffic.other_requests, 2 * (3 * reads - 2));
+    }
+    free_store(f);
+}
+
+TEST(tier_ahead, a_long_index_in_several_parts_is_read_ahead_too)
+{
+    enum { COUNT = 12000 };
+    struct store_fixture *f = open_store(2 * MIB, 64 * MIB);
+    struct read_request request = request_at(0, 0);
+    append(f, "T", 1, COUNT - 1, 10);
+    memory_budget_set(8 * MIB); /* A part's tables get a sixteenth. */
+    fill(f, 1, 1, 10);
+    memory_budget_set(0);
+    EXPECT_EQ(tier_segment_at(f->store, 0)->index_objects, 3);
+    watch_traffic();
+    request.max_messages = request.max_scan = 500;
+    int64_t begin_ms = f->tasks.mono_ms;
+    while (request.offset < COUNT)
+        take_step(f, &request, 0);
+    EXPECT((f->tasks.mono_ms - begin_ms) / DELAY_MS <= 8);
+    EXPECT(traffic.other_requests <= 3 * 3);
+    free_store(f);
+}
+
+/* Returns how many blocks have been requested beyond those that the consumer has then read. */
+static int64_t measure_window(struct store_fixture *f, int32_t queue_id)
+{
+    struct read_request request = request_at(queue_id, 0);
+    watch_traffic();
+    request.max_messages = 8;
+    while (request.offset < 32)
+        take_step(f, &request, 3);
+    return requested_blocks() - request.offset / 8;
+}
+
+TEST(tier_ahead, active_consumers_share_two_fifths_of_the_cache)
+{
+    struct store_fixture *f = open_store(8 * MIB, SMALL_CACHE_BYTES);
+    fill(f, 3, 240, EIGHTH_BODY_BYTES);
+    /* The cache has 47 blocks beside its downloads. */
+    int64_t alone = measure_window(f, 0);
+    EXPECT(alone >= 16 && alone <= 19);
+    EXPECT_EQ(measure_window(f, 1), alone / 2);
+    tier_fixture_run(f, 5000);
+    EXPECT_EQ(measure_window(f, 2), alone);
+    free_store(f);
+}
+
+TEST(tier_ahead, consumers_of_two_queues_and_at_two_offsets_of_one_each_get_their_own)
+{
+    struct store_fixture *f = open_store(8 * MIB, 64 * MIB);
+    struct read_request requests[] = {request_at(0, 200), request_at(1, 200), request_at(0, 0)};
+    fill(f, 2, 400, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    int fetches = 0;
+    for (int round = 0; round < 20; round++) {
+        if (round == 2) fetches = f->fetches;
+        for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+            requests[i].max_messages = 8;
+            take_step(f, &requests[i], 1);
+        }
+    }
+    EXPECT_EQ(f->fetches, fetches);
+    EXPECT(traffic.data_requests <= 12);
+    free_store(f);
+}
+
+TEST(tier_ahead, leaves_two_of_the_16_downloads_to_readers_that_wait)
+{
+    struct store_fixture *f = open_store(8 * MIB, 8 * MIB);
+    struct read_request request = request_at(0, 0);
+    struct read_result result;
+    struct tier_fixture_fetch fetch;
+    fill(f, 2, 480, EIGHTH_BODY_BYTES);
+    take_step(f, &request, 3);
+    uint64_t reads = store_counts(f->store).tier_reads;
+    bucket_link.is_stalled = true;
+    store_read(f->store, &request, &result);
+    take_result(&request, &result);
+    EXPECT_EQ(store_counts(f->store).tier_reads - reads, 14);
+    request = request_at(1, 400);
+    store_read(f->store, &request, &result);
+    tier_fixture_start(f, &fetch);
+    EXPECT_EQ(store_counts(f->store).tier_reads - reads, 15);
+    free_store(f);
+}
+
+/* Reads from so many queues of one block each, and returns the blocks that a distant one takes. */
+static int64_t read_after_others(int32_t others, int64_t pause_ms)
+{
+    struct store_fixture *f = open_store(2 * MIB, 16 * MIB);
+    fill(f, 31, 8, EIGHTH_BODY_BYTES);
+    for (int32_t id = 0; id < others; id++)
+        read_one(f, id, 0);
+    tier_fixture_run(f, pause_ms);
+    watch_traffic();
+    read_one(f, 26, 0);
+    free_store(f);
+    return requested_blocks();
+}
+
+TEST(tier_ahead, among_16_active_readers_of_small_queues_a_miss_gets_a_whole_download)
+{
+    EXPECT_EQ(read_after_others(15, 0), 1);
+    EXPECT_EQ(read_after_others(16, 0), 4);
+    EXPECT_EQ(read_after_others(16, 5000), 1);
+}
+
+TEST(tier_ahead, a_miss_between_blocks_that_were_used_requests_as_many_of_its_neighbours)
+{
+    struct store_fixture *f = open_store(2 * MIB, 64 * MIB);
+    fill(f, 28, 8, EIGHTH_BODY_BYTES);
+    watch_traffic();
+    for (int32_t id = 0; id < 15; id++)
+        read_one(f, id, 0);
+    EXPECT_EQ(traffic.data_requests, 4); /* Of 1, 2, 4 and 8 blocks. */
+    EXPECT_EQ(requested_blocks(), 15);
+    watch_traffic();
+    read_one(f, 27, 0);
+    EXPECT_EQ(requested_blocks(), 1 + 4); /* Four used ones lie within a download of it. */
     free_store(f);
 }

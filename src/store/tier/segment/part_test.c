@@ -17,6 +17,7 @@ struct rig {
     struct buf data[OBJECTS_MAX], index[OBJECTS_MAX]; /* Plain. */
     uint32_t data_count, index_count;
     uint64_t blocks_read; /* A bit for each. */
+    int reads;
     int64_t now_ms;
 };
 
@@ -27,6 +28,7 @@ static bool read_plain(struct segment_source *source, uint32_t object, int64_t p
     const struct buf *index = &r->index[object - SEGMENT_INDEX_OBJECT];
     if ((size_t)position + size > index->n) return false;
     r->blocks_read |= UINT64_C(1) << (position / TIER_BLOCK_BYTES % 64);
+    r->reads++;
     memcpy(out, index->p + position, size);
     return true;
 }
@@ -299,5 +301,41 @@ TEST(segment, a_full_object_gets_a_buffer_of_its_own_size)
     EXPECT(sealed.n > (size_t)4 * SEALED && sealed.cap - sealed.n < TIER_BLOCK_BYTES);
     buf_done(&sealed);
     sealer_free(sealer);
+    end(&r);
+}
+
+TEST(segment, a_search_by_key_and_time_reads_few_rows_wherever_that_time_lies)
+{
+    struct rig r;
+    struct segment_entry found[8];
+    begin(&r);
+    add_keyed(&r, 1000, 1);
+    for (int64_t ms = 1010; ms < 2000; ms += 245) {
+        r.reads = 0;
+        EXPECT_EQ(find(&r, index_tag_hash(SLICE("T"), SLICE("TagA")), ms - 1, ms, found), 2);
+        EXPECT_EQ(found->entry.store_ms, ms);
+        EXPECT(r.reads < 100);
+    }
+    end(&r);
+}
+
+TEST(segment, a_record_is_found_with_its_own_queue_offset_or_else_that_of_a_light_queue)
+{
+    struct rig r;
+    struct segment_entry found;
+    begin(&r);
+    int64_t in_both = add(&r, message("T", 0, ""), 3);
+    part_add_light_entry(&r.part, SLICE("%LMQ%a"), 8);
+    int64_t only_light = add(&r, message("Deleted", 0, ""), 0);
+    part_add_light_entry(&r.part, SLICE("%LMQ%a"), 9);
+    for (size_t i = 0; i < part_queue_count(&r.part); i++) {
+        struct part_queue *queue = part_queue_at(&r.part, i);
+        if (slice_eq(queue->topic, SLICE("Deleted"))) queue->log_floor = INT64_MAX;
+    }
+    write_part(&r, true);
+    EXPECT_EQ(segment_find_record(&r.source, in_both, &found), SEGMENT_FOUND);
+    EXPECT_EQ(found.entry.queue_offset, 3);
+    EXPECT_EQ(segment_find_record(&r.source, only_light, &found), SEGMENT_FOUND);
+    EXPECT_EQ(found.entry.queue_offset, 9);
     end(&r);
 }

@@ -240,6 +240,99 @@ TEST(uploader, queues_decide_the_offsets_and_lost_entries_lose_no_message)
     end(&r);
 }
 
+TEST(uploader, a_record_with_a_corrupt_queue_id_leaves_a_gap_and_enters_no_other_queue)
+{
+    enum { QUEUE_ID_AT = 12 };
+    struct rig r;
+    struct store_fixture *f = begin(&r, 4);
+    struct appended stray = {0};
+    for (int i = 0; i < 6; i++)
+        stray = store_fixture_append(f, "T", 1, "99");
+    send_some(f, "T", 10);
+    sim_fs_flip(f->disk, FIRST_FILE, stray.log_offset + QUEUE_ID_AT + 3, 1);
+    end_file(f);
+    pass_hours(f, 1);
+    EXPECT_EQ(store_log_min(f->store), FILE_BYTES);
+    expect_range(f, "T", 0, 9);
+    end(&r);
+}
+
+TEST(uploader, the_only_record_of_a_queue_is_kept_although_its_entry_points_beside_it)
+{
+    struct rig r;
+    struct store_fixture *f = begin(&r, 4);
+    send_some(f, "T", 1);
+    send_some(f, "Alone", 1);
+    end_file(f);
+    sim_fs_flip(f->disk, "/store/consumequeue/Alone/0/00000000000000000000", 7, 1);
+    pass_hours(f, 1);
+    EXPECT_EQ(store_log_min(f->store), FILE_BYTES);
+    expect_range(f, "Alone", 0, 0);
+    end(&r);
+}
+
+TEST(uploader, a_batch_keeps_its_offset_if_either_its_record_or_its_entry_misstates_it)
+{
+    enum { BATCHES = 3, ENTRY_BYTES = 46, ENTRY_OFFSET_AT = 28 };
+    for (int64_t i = 0; i < 2 * (int64_t)BATCHES; i++) {
+        struct rig r;
+        struct store_fixture *f = begin(&r, 4);
+        struct appended at[BATCHES];
+        for (int n = 0; n < BATCHES; n++) {
+            struct message batch = store_fixture_batch("B", 0, (char[]){(char)('0' + n), 0}, 5);
+            EXPECT_OK(store_fixture_try(f, &batch, &at[n]));
+        }
+        end_file(f);
+        if (i < BATCHES)
+            sim_fs_flip(f->disk, FIRST_FILE, at[i].log_offset + QUEUE_OFFSET_AT + 7, 0x40);
+        else
+            sim_fs_flip(f->disk, "/store/batchconsumequeue/B/0/00000000000000000000",
+                        (i - BATCHES) * ENTRY_BYTES + ENTRY_OFFSET_AT + 7, 0x40);
+        pass_hours(f, 1);
+        EXPECT_EQ(store_log_min(f->store), FILE_BYTES);
+        for (int64_t n = 0; n < BATCHES; n++)
+            EXPECT_EQ(read_number(f, "B", 5 * n), n);
+        end(&r);
+    }
+}
+
+TEST(uploader, a_store_time_in_the_far_future_delays_expiry_by_a_day_at_most)
+{
+    enum { STORE_TIME_AT = 56 };
+    for (int is_corrupt = 0; is_corrupt < 2; is_corrupt++) {
+        struct rig r;
+        struct store_fixture *f = begin(&r, 4);
+        int64_t log_offset = send_some(f, "T", 2).log_offset;
+        if (is_corrupt) sim_fs_flip(f->disk, FIRST_FILE, log_offset + STORE_TIME_AT + 1, 1);
+        fill_files(f, 1);
+        pass_hours(f, 1);
+        EXPECT_EQ(store_tier_status(f->store).segments, 1);
+        pass_hours(f, 11);
+        EXPECT_EQ(store_tier_status(f->store).segments, is_corrupt);
+        pass_hours(f, 24);
+        EXPECT_EQ(store_tier_status(f->store).segments, 0);
+        end(&r);
+    }
+}
+
+TEST(uploader, a_failing_upload_shows_its_error_during_each_retry_and_counts_its_buffers)
+{
+    struct rig r;
+    struct store_fixture *f = begin(&r, 4);
+    send_some(f, "T", 400);
+    end_file(f);
+    int64_t used = memory_used(MEMORY_MESSAGES);
+    r.link.delay_ms = 500;
+    r.link.is_down = true;
+    pass_hours(f, 1);
+    EXPECT(memory_used(MEMORY_MESSAGES) - used >= FILE_BYTES);
+    for (int i = 0; i < 100; i++) {
+        pass(f, 100);
+        EXPECT(store_upload_status(f->store).error);
+    }
+    end(&r);
+}
+
 TEST(uploader, a_bad_sector_costs_only_the_records_in_its_page)
 {
     struct rig r;
