@@ -909,6 +909,17 @@ TEST(log_repair, finds_records_that_are_larger_than_the_objects)
     world_end();
 }
 
+TEST(log_repair, a_restarted_writer_reads_copies_before_it_has_committed_a_point)
+{
+    struct appended records[COPIED_RECORDS];
+    struct machine *m = with_nested_records(2500, records);
+    machine_stop_writer(m);
+    machine_refuse(m, OBJECT_PUT, "/");
+    back_up(m, "T", 0);
+    expect_copy(m, records[7], false);
+    world_end();
+}
+
 TEST(log_repair, a_slow_search_goes_on_while_points_are_committed)
 {
     struct appended records[COPIED_RECORDS];

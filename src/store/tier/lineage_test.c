@@ -820,7 +820,9 @@ TEST(tier_lineage, an_idle_leader_stops_within_a_sixth_of_the_grace_time_after_a
 {
     struct tier_group *g = open_with_history(STORE_FAILOVER);
     join(g->members[0], g->members[1]);
-    group_run(g, 1000);
+    int64_t lists = g->links[0].requests[OBJECT_LIST];
+    group_run(g, GROUP_GRACE_MS / 2);
+    EXPECT(g->links[0].requests[OBJECT_LIST] - lists <= 3);
     group_promote(g->members[1], 2);
     group_run(g, GROUP_GRACE_MS / 6 + 2000);
     EXPECT_EQ(state_of(g->members[0]), TIER_FENCED);

@@ -186,8 +186,10 @@ TEST(tier_read, a_failed_download_is_repeated_and_a_stop_ends_its_pause)
     start_read(f, &fetch);
     tier_fixture_run(f, 200);
     EXPECT(!fetch.is_done);
-    free_store(f);
+    store_fixture_close(f);
     EXPECT(fetch.is_done);
+    EXPECT_EQ(fake_tasks_timers(&f->tasks), 0);
+    free_store(f);
 }
 
 TEST(tier_read, a_stalled_bucket_delays_no_local_read_and_no_stop)
@@ -568,6 +570,8 @@ TEST(tier_read, a_record_of_several_blocks_takes_one_request_and_one_wait_after_
     EXPECT_EQ(record.bytes.n, record_total_size(record.bytes.p));
     EXPECT_EQ(f->fetches, 2);
     EXPECT_EQ(store_counts(f->store).tier_reads, 2);
+    /* The download's buffer counts beside the blocks. */
+    EXPECT(store_counts(f->store).tier_cache_bytes > 2 * record.bytes.n);
     pin_release(&record);
     free_store(f);
 }
@@ -657,14 +661,18 @@ static bool read_one(struct store_fixture *f, int32_t queue_id, int64_t offset)
     return f->fetches > fetches;
 }
 
-TEST(tier_cache, a_long_sequential_read_does_not_evict_the_block_of_a_scattered_one)
+TEST(tier_cache, a_long_sequential_read_does_not_evict_the_blocks_of_scattered_ones)
 {
     struct store_fixture *f = open_store(8 * MIB, SMALL_CACHE_BYTES);
-    append(f, "T", 2, 1, 100);
+    append(f, "T", 9, 3, 20000);
     fill(f, 1, 120, 50000);
-    EXPECT(read_one(f, 1, 0));
-    expect_messages(f, 0, 0, 100);
-    EXPECT(!read_one(f, 1, 0));
+    for (int round = 0; round < 2; round++) {
+        if (round) expect_messages(f, 0, 0, 100);
+        int waits = 0;
+        for (int32_t id = 1; id < 9; id++)
+            waits += read_one(f, id, 1);
+        EXPECT_EQ(waits == 0, round);
+    }
     free_store(f);
 }
 
