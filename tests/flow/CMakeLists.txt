@@ -273,6 +273,7 @@ flow_program(barrier_flow_test
 flow_program(tier_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/drain_kit.c operations/why_kit.c
     replication/pair_kit.c storage/tier_clients_flow.c storage/tier_kit.c storage/tier_replicas_flow.c
+    storage/tier_reads_flow.c
     consuming/group_kit.c storage/tier_fitness_flow.c storage/tier_query_flow.c storage/tier_waiting_flow.c
     sending/delivery_kit.c
   USES managed_kit fake_object_store grpc_world admin)

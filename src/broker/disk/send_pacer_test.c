@@ -199,3 +199,33 @@ TEST(send_pacer, follows_256_readers_and_exempts_32_connections)
         exempt += !send_pacer_wait_ms(&m.pacer, m.now.mono_ms, PRODUCER_CONN + key);
     EXPECT_EQ(exempt, 32);
 }
+
+TEST(send_pacer, short_waits_for_the_disk_slow_nobody)
+{
+    struct model m = behind_by(10000000);
+    m.has_idle_time = true;
+    m.read_every_ms = 0;
+    for (int i = 0; i < 300; i++) {
+        note(&m, PACER_COLD);
+        run(&m, 1);
+        read_once(&m);
+        run(&m, 9);
+    }
+    EXPECT_EQ(m.paused_ms, 0);
+}
+
+TEST(send_pacer, the_pause_grows_by_2_ms_for_a_reader_that_falls_short_and_shrinks_by_1)
+{
+    struct model m = behind_by(10000000);
+    m.read_bytes = 1;
+    run(&m, PACER_WINDOW_MS + 10);
+    EXPECT_EQ(m.pacer.paced_for, 0);
+    for (int32_t pause_ms = 2; pause_ms <= 6; pause_ms += 2) {
+        run(&m, PACER_WINDOW_MS);
+        EXPECT_EQ(send_pacer_pause_ms(&m.pacer, m.now.mono_ms), pause_ms);
+    }
+    EXPECT_EQ(m.pacer.paced_for, READER_KEY);
+    m.read_bytes = (int64_t)10 * WRITE_BYTES;
+    run(&m, PACER_WINDOW_MS);
+    EXPECT_EQ(send_pacer_pause_ms(&m.pacer, m.now.mono_ms), 5);
+}

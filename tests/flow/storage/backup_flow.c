@@ -2,6 +2,11 @@
 #include "flow/consuming/pop_kit.h"
 
 #include "backup/backup.h"
+#include "base/log.h"
+#include "broker/backup/backup.h"
+#include "broker/resize/drain_state/move_journal.h"
+#include "codec/body/body_backup.h"
+#include "codec/body/body_bridges.h"
 #include "codec/handle/message_id.h"
 #include "kit/fake_object_store.h"
 #include "kit/sim_clock.h"
@@ -219,5 +224,148 @@ TEST(backup, points_stay_for_their_reserved_time_after_a_start_that_accepts_a_st
     sim_process_set_clock(f->process, hour_ms);
     make_points(f, 20);
     EXPECT(bucket.requests[OBJECT_DELETE] > deletions);
+    stop(f);
+}
+
+static struct backup_report ask_status(struct flow *f)
+{
+    struct backup_report report;
+    int32_t opaque = caller_request(f->caller, REQUEST_GET_BACKUP_STATUS, NULL, NULL, SLICE(""));
+    struct answer *reply = caller_reply(f->caller, opaque, SETTLE_MS);
+    struct slice body = arena_copy(&f->arena, reply->frame.body);
+    answer_free(reply);
+    EXPECT_OK(bean_decode(&backup_report_bean, body, &f->arena, "report", &report));
+    return report;
+}
+
+static void count_other_lineages(void *count, enum log_level level, const char *text)
+{
+    (void)level;
+    *(int *)count += strstr(text, "backup.other_lineage ") != NULL;
+}
+
+TEST(backup, a_second_backup_of_the_same_name_is_reported_until_a_minute_after_its_deletion)
+{
+    char prefix[BACKUP_PREFIX_BYTES];
+    int lines = 0;
+    struct log_sink sink = {LOG_ERROR, count_other_lineages, &lines};
+    struct flow *f = start(true);
+    make_points(f, 1);
+    struct backup_report first = ask_status(f);
+    EXPECT(slice_starts(first.keys, SLICE("1:")));
+    flow_free_broker(f);
+    sim_run_for(f->sim, 100);
+    EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store"));
+    log_set_sink(&sink);
+    flow_restart(f);
+    sim_run_for(f->sim, 15000);
+    EXPECT_EQ(lines, 0);
+    sim_run_for(f->sim, 35000);
+    EXPECT_EQ(lines, 1);
+
+    snprintf(prefix, sizeof prefix, "DefaultCluster/broker-a/backup/%.*s/",
+             SLICE_ARG(first.lineage));
+    while (fake_bucket_count(bucket.bucket, prefix))
+        fake_bucket_delete(bucket.bucket, fake_bucket_key(bucket.bucket, prefix, 0));
+    sim_run_for(f->sim, 20000);
+    struct backup_report report = ask_status(f);
+    EXPECT(slice_eq(report.other_lineage, first.lineage) && !report.is_looking_up);
+    sim_run_for(f->sim, 40000);
+    EXPECT(ask_status(f).is_looking_up);
+    sim_run_for(f->sim, 1000);
+    EXPECT_EQ(ask_status(f).other_lineage.n, 0);
+    log_set_sink(NULL);
+    stop(f);
+}
+
+struct collection {
+    struct broker *broker;
+    struct backup_files files;
+};
+
+static void collect_tables(void *ctx)
+{
+    struct collection *c = ctx;
+    struct backup_tables tables = {0};
+    struct buf changes = BUF_EMPTY;
+    EXPECT_OK(backup_tables_load(c->broker, &tables));
+    backup_tables_collect(c->broker, &tables, &c->files);
+    backup_files_encode(&c->files, true, &changes);
+    buf_done(&changes);
+}
+
+static bool is_secret(const struct collection *c, const char *name)
+{
+    const struct backup_file *file = map_get(&c->files.by_name, slice_text(name));
+    EXPECT(file);
+    return file->is_secret;
+}
+
+TEST(backup, the_state_has_the_leases_of_the_last_run_the_timers_checkpoint_and_marked_secrets)
+{
+    struct timer_check check;
+    struct flow *f = start(false);
+    flow_send(f, "T", 0, "", "popped");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=7200", "later");
+    EXPECT_EQ(pop_once(f).count, 1);
+    flow_restart(f);
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=7200", "later");
+    sim_run_for(f->sim, 3000);
+    struct collection c = {f->broker};
+    sim_call(f->loop, collect_tables, &c);
+    EXPECT(backup_files_get(&c.files, "config/popLeases").n > 0);
+    EXPECT(is_secret(&c, "config/bridges.json") && !is_secret(&c, "config/topics.json"));
+    timer_check_decode(backup_files_get(&c.files, "config/timercheck"), &check);
+    EXPECT_EQ(check.master_queue_offset,
+              store_max_offset(f->broker->store, SLICE("rmq_sys_wheel_timer"), 0));
+    EXPECT_EQ(check.tick_ms, f->config.store.timer_tick_ms);
+    backup_files_done(&c.files);
+    flow_stop(f);
+}
+
+static void reset_rule(void *broker)
+{
+    struct slice group = SLICE(BRIDGE_RULE_GROUP_PREFIX "r");
+    repeats_note_reset(broker, SLICE("T"), group, 0, 5);
+    repeats_note_reset(broker, SLICE("T"), group, 0, 9);
+    repeats_note_reset(broker, SLICE("T"), group, 0, -1);
+}
+
+static bool saved_identity_has(struct flow *f, const char *text)
+{
+    sim_run_for(f->sim, 2 * (int64_t)SETTLE_MS);
+    struct slice file = sim_fs_peek(f->disk, "/store/config/backupIdentity");
+    return file.n && memmem(file.p, file.n, text, strlen(text));
+}
+
+TEST(backup, the_lowest_reset_of_a_rule_is_remembered_for_an_hour_longer_than_the_points)
+{
+    const int64_t minute_ms = 60000;
+    struct flow *f = start(false);
+    EXPECT_OK(config_set(&f->config, SLICE("backupReservedTime"), SLICE("1")));
+    turn_backup_on(f);
+    make_points(f, 1);
+    sim_call(f->loop, reset_rule, f->broker);
+    sim_process_set_clock(f->process, 115 * minute_ms);
+    EXPECT(saved_identity_has(f, "\"resetTo\":5,"));
+    sim_process_set_clock(f->process, 125 * minute_ms);
+    EXPECT(!saved_identity_has(f, "resetTo"));
+    stop(f);
+}
+
+static void record_move(void *broker)
+{
+    EXPECT_OK(move_journal_append(broker, (struct move_entry){MOVED_MESSAGES, SLICE("broker-b")}));
+}
+
+TEST(backup, a_start_scans_the_move_journal_at_once_and_no_later_start_needs_it_again)
+{
+    struct flow *f = start(true);
+    make_points(f, 1);
+    sim_call(f->loop, record_move, f->broker);
+    flow_restart(f);
+    sim_run_for(f->sim, 300);
+    EXPECT(!ask_status(f).is_replaying);
+    EXPECT(saved_identity_has(f, "\"from\":1,\"fromStart\":false,\"name\":\"move-journal\""));
     stop(f);
 }

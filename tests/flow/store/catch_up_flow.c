@@ -158,6 +158,17 @@ TEST(catch_up, a_backlog_drains_on_a_saturated_loop_and_why_names_the_pauses)
     struct race *race = start_race(NULL, 100, 600);
     saturate_loop(race);
     EXPECT(!run(race, 2500));
+    /* Another group reads on the same connection, and is not behind. */
+    struct pull_header other = {
+        .topic = SLICE("T"),
+        .consumer_group = SLICE("H"),
+        .queue_offset = race->stored - 1,
+        .max_msg_nums = 32,
+        .sys_flag = PULL_HAS_SUBSCRIPTION,
+        .subscription = SLICE("*"),
+        .expression_type = SLICE("TAG"),
+    };
+    EXPECT_EQ(flow_pull_header(race->flow, &other).code, RESPONSE_SUCCESS);
     struct why why = why_send(race, "group G on topic T catches up (catchUpReadPercent=200)");
     EXPECT_TEXT(why_fact(&why, "pausedPercent"), "75");
     int64_t stored = race->stored;

@@ -1,6 +1,7 @@
 /* reserve.bytes, reserve.until.consumed, and the count of messages that go unconsumed. */
 #include "base/log.h"
 #include "broker/replicated/topic_policies.h"
+#include "broker/retention/dead_letters.h"
 #include "broker/retention/retention.h"
 #include "broker/state.h"
 #include "codec/body/body_loss.h"
@@ -426,15 +427,23 @@ TEST(retention, a_popped_message_that_is_cleaned_by_force_is_counted)
     flow_stop(f);
 }
 
-static int64_t skipped_by_g(struct flow *f)
+/* Also expects that the commands which deliver them end with the text. */
+static int64_t skipped_by_g_with(struct flow *f, const char *ending)
 {
     struct buf commands = BUF_EMPTY;
     settle(f);
     int64_t count;
     EXPECT(retention_count_skipped(f->broker, SLICE("G"),
                                    topics_find(f->broker->topics, SLICE("T")), &count, &commands));
+    EXPECT(commands.n >= strlen(ending));
+    if (*ending) EXPECT_TEXT(slice_skip(buf_slice(&commands), commands.n - strlen(ending)), ending);
     buf_done(&commands);
     return count;
+}
+
+static int64_t skipped_by_g(struct flow *f)
+{
+    return skipped_by_g_with(f, "");
 }
 
 TEST(retention, passed_messages_are_remembered_until_they_are_read_or_gone)
@@ -478,6 +487,106 @@ TEST(retention, early_expiry_without_a_reader_is_counted_once)
         EXPECT_EQ(skipped_by_g(f), counts[i]);
         flow_stop(f);
     }
+}
+
+TEST(retention, a_read_below_the_consumer_offset_loses_only_what_follows_that_offset)
+{
+    struct flow *f = start("+reserve.time=48");
+    send_large(f, "T", 0, 9);
+    commit(f, "G", "T", 0, 2);
+    sim_fs_set_used(f->disk, FORCED);
+    sim_run_for(f->sim, 4000);
+    int64_t next = flow_pull(f, "T", 0, 0, "*").next;
+    EXPECT(next > 2);
+    EXPECT_EQ(metric_get(&f->broker->metrics, METRIC_UNCONSUMED_DELETED), next - 2);
+    flow_stop(f);
+}
+
+TEST(retention, messages_that_a_read_passes_get_a_command_and_count_until_they_are_read)
+{
+    struct flow *f = start(TWO_MESSAGES);
+    commit(f, "G", "T", 0, 0);
+    send_large(f, "T", 0, 7);
+    sim_run_for(f->sim, 4000); /* The periodic check has not seen them yet. */
+    commit(f, "G", "T", 0, flow_pull(f, "T", 0, 0, "*").next);
+    EXPECT_EQ(skipped_by_g_with(f, " --queue 0 --offset 0"), 5);
+    flow_make_topic_with(f, "T", 2, "+reserve.bytes=-1");
+    EXPECT(flow_pull(f, "T", 0, 3, "*").count);
+    EXPECT_EQ(skipped_by_g(f), 3);
+    flow_stop(f);
+}
+
+TEST(retention, later_losses_in_the_last_of_many_queues_are_counted_too)
+{
+    enum { QUEUES = 1024 };
+    struct flow *f = start(TWO_MESSAGES);
+    flow_make_topic_with(f, "T", QUEUES, TWO_MESSAGES);
+    commit(f, "G", "T", QUEUES - 1, 0);
+    for (int64_t round = 1; round <= 2; round++) {
+        send_large(f, "T", QUEUES - 1, 5);
+        EXPECT_EQ(settled_losses(f), 5 * round - 2);
+    }
+    flow_stop(f);
+}
+
+TEST(retention, retries_that_expire_before_the_first_commit_are_counted)
+{
+    struct flow *f = start(TWO_MESSAGES);
+    commit(f, "G", "T", 0, 0);
+    flow_make_topic(f, "%RETRY%G", 1);
+    send_large(f, "%RETRY%G", 0, 4);
+    send_large(f, "Filler", 0, 9);
+    sim_fs_set_used(f->disk, FORCED);
+    EXPECT_EQ(settled_losses(f), 4);
+    flow_stop(f);
+}
+
+static void expect_limit(struct flow *f, const char *topic, const char *expected)
+{
+    struct buf text = BUF_EMPTY;
+    retention_put_limit(f->broker, topics_find(f->broker->topics, slice_text(topic)), &text);
+    EXPECT_TEXT(buf_slice(&text), expected);
+    buf_done(&text);
+}
+
+TEST(retention, dead_letters_follow_their_groups_rule_and_a_longer_one_of_their_own_is_noticed)
+{
+    struct flow *f = start("+reserve.time=-1");
+    const char *group = "{\"groupName\":\"G\",\"attributes\":{\"+dlq.reserve.time\":\"480\"}}";
+    commit(f, "G", "T", 0, 0);
+    flow_make_topic(f, "%DLQ%G", 1);
+    expect_limit(f, "%DLQ%G", "fileReservedTime=3d");
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group, NULL),
+              0);
+    expect_limit(f, "%DLQ%G", "reserve.time=20d");
+    EXPECT(
+        !dead_letters_have_local_rule(f->broker, topics_find(f->broker->topics, SLICE("%DLQ%G"))));
+    flow_make_topic_with(f, "%DLQ%G", 1, "+reserve.time=481");
+    EXPECT(
+        dead_letters_have_local_rule(f->broker, topics_find(f->broker->topics, SLICE("%DLQ%G"))));
+    flow_stop(f);
+}
+
+static void count_never_read(void *count, enum log_level level, const char *text)
+{
+    (void)level;
+    *(int *)count += strstr(text, "retention.never_read topic=\"T\"") != NULL;
+}
+
+TEST(retention, expiry_without_a_reader_is_logged_whenever_its_count_has_doubled)
+{
+    static const int expected[] = {1, 2, 2, 3, 3};
+    int lines = 0;
+    struct log_sink sink = {LOG_WARN, count_never_read, &lines};
+    struct flow *f = start("+reserve.time=0");
+    log_set_sink(&sink);
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
+        send_large(f, "T", 0, 1);
+        EXPECT_EQ(settled_losses(f), i + 1);
+        EXPECT_EQ(lines, expected[i]);
+    }
+    log_set_sink(NULL);
+    flow_stop(f);
 }
 
 static void count_reductions(void *count, enum log_level level, const char *text)
