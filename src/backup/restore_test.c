@@ -1059,12 +1059,18 @@ TEST(verify, names_a_missing_object_and_a_new_upload_repairs_the_newest_point)
     world_end();
 }
 
-TEST(verify, counts_all_objects_and_reads_past_missing_ones_of_the_tier)
+static struct machine *with_two_segments(void)
 {
     struct machine *m = world_begin(1);
     machine_clean_eagerly(m, true);
     back_up(m, "T", 130);
     back_up(m, "T", 0);
+    return m;
+}
+
+TEST(verify, counts_all_objects_and_reads_past_missing_ones_of_the_tier)
+{
+    struct machine *m = with_two_segments();
     machine_stop_writer(m);
     int missing = 0;
     for (; find_key("/data-0"); missing++)
@@ -1081,10 +1087,7 @@ TEST(verify, counts_all_objects_and_reads_past_missing_ones_of_the_tier)
 
 TEST(verify, gives_up_when_the_tier_cannot_be_read)
 {
-    struct machine *m = world_begin(1);
-    machine_clean_eagerly(m, true);
-    back_up(m, "T", 130);
-    back_up(m, "T", 0);
+    struct machine *m = with_two_segments();
     machine_refuse(m, OBJECT_GET, "/data-0");
     struct backup_verifier *verifier = machine_verify(m);
     const struct verify_report *report = backup_verifier_report(verifier);
