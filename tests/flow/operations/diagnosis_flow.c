@@ -301,7 +301,7 @@ TEST(diagnosis, different_strategies_leave_one_queue_shared_and_one_without_a_co
                           "queues_with_several_consumers");
     two->properties[1].value = SLICE("AVG");
     expect_group(&scene, "queue 2 of T is allocated to no consumer, and has a lag of 1");
-    expect_queue(&scene, 1, "queue 1 of T is allocated to both c1 and c2");
+    expect_queue(&scene, 1, "queue 1 of T is allocated to both c1 and c2. A rebalance takes");
     EXPECT_EQ(scrape_cause(&scene, "queues_without_consumer"), 1);
     leave(&scene, two);
     EXPECT_EQ(scrape_cause(&scene, "queues_with_several_consumers"), 0);
@@ -768,6 +768,7 @@ TEST(diagnosis, messages_that_expired_unconsumed_are_counted)
     snprintf(text, sizeof text, "%lld messages of T expired before the group consumed",
              (long long)oldest - 2);
     expect_group(&scene, text);
+    expect_queue(&scene, 0, text);
     EXPECT_EQ(scrape_cause(&scene, "messages_expired"), oldest - 2);
     commit(one, 0, oldest);
     EXPECT_EQ(scrape_cause(&scene, "messages_expired"), 0);
@@ -1057,7 +1058,7 @@ TEST(diagnosis, a_start_at_old_messages_and_a_seek_are_noted_for_an_hour)
     take_queue(&scene, one, 0);
     commit(one, 0, 3);
     flow_send(scene.flow, "T", 0, "UNIQ_KEY=K0", "x");
-    expect_group(&scene, "new or renamed");
+    expect_group(&scene, "even with CONSUME_FROM_LAST_OFFSET, a new or renamed group reads");
     expect_message(&scene, "K0", "The topic has 2 messages with this id");
     leave(&scene, one);
     sim_run_for(scene.flow->sim, 20000);
@@ -1105,6 +1106,7 @@ static struct consumer *join_pulling(struct scene *scene, const char *id)
 {
     struct consumer *consumer = &scene->consumers[scene->count++];
     consumer->caller = flow_caller(scene->flow);
+    consumer->info.queues.items = consumer->queues;
     send_heartbeat(consumer, id, "CONSUME_ACTIVELY", "CLUSTERING");
     return consumer;
 }
@@ -1333,5 +1335,606 @@ TEST(diagnosis, a_consumer_that_has_moved_is_no_duplicate_beside_another_consume
     }
     expect_group(&scene, "");
     expect_causes(&scene, "");
+    end(&scene);
+}
+
+static bool says(const struct scene *scene, const char *text)
+{
+    return text_contains(scene->why.sentence, text);
+}
+
+/* Reports the group's gRPC consumers as a proxy does. `rows` are JSON objects. */
+static void report_guests(struct scene *scene, const char *rows)
+{
+    char body[512];
+    snprintf(body, sizeof body, "{'consumers':[%s]}", rows);
+    expect_code(scene->flow->caller, REQUEST_PROXY_CONSUMERS, NULL, NULL, body, RESPONSE_SUCCESS);
+}
+
+static void send_many(struct scene *scene, int32_t queue_id, int count)
+{
+    for (int i = 0; i < count; i++)
+        EXPECT_EQ(flow_send(scene->flow, "T", queue_id, "", "x").code, RESPONSE_SUCCESS);
+}
+
+TEST(diagnosis, two_connections_with_one_id_are_a_duplicate_only_if_both_are_alive)
+{
+    static const struct {
+        bool first_answers, second_answers, first_sends_again, is_duplicate;
+    } cases[] = {
+        {true, true, false, true},
+        {false, false, true, true},
+        {true, false, false, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct scene scene;
+        begin(&scene, 2, 0);
+        join(&scene, "bystander")->silent = true;
+        struct consumer *first = join(&scene, "twin");
+        sim_run_for(scene.flow->sim, 1000);
+        join(&scene, "twin")->silent = !cases[i].second_answers;
+        first->silent = !cases[i].first_answers;
+        if (cases[i].first_sends_again)
+            flow_subscribe(scene.flow, first->caller, "twin", "G", "T", "*", 1);
+        expect_group(&scene, "");
+        EXPECT_EQ(has_finding(&scene, "have the same client id twin"), cases[i].is_duplicate);
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, only_the_class_with_more_consumers_than_queues_is_named)
+{
+    static const char *const consumers[][2] = {
+        {"c1", "red"}, {"c2", "red"}, {"c3", "blue"}, {"c4", "green"}};
+    struct scene scene;
+    begin(&scene, 1, 0);
+    set_key(&scene, "subscriptionConsistency=isolate");
+    for (size_t i = 0; i < sizeof consumers / sizeof *consumers; i++)
+        join_to(&scene, consumers[i][0], "T", consumers[i][1])->silent = true;
+    expect_group(&scene, "1 of 2 consumers have no queue of topic T");
+    expect_causes(&scene, "consumers_without_queue");
+    EXPECT_TEXT(why_fact(&scene.why, "classes"), "3");
+    end(&scene);
+}
+
+TEST(diagnosis, what_a_client_cannot_report_is_usual_and_a_missing_answer_is_not)
+{
+    struct scene scene;
+    begin(&scene, 2, 0);
+    struct consumer *one = join(&scene, "c1"), *two = join(&scene, "c2");
+    take_queue(&scene, one, 0);
+    take_queue(&scene, two, 1);
+    expect_group(&scene, "If you expect some, run 'skylark admin why send T'");
+    EXPECT_TEXT(why_fact(&scene.why, "notChecked"),
+                "allocation strategies, because a consumer does not report its own");
+    EXPECT_TEXT(why_fact(&scene.why, "notCheckedIsUsual"), "true");
+    EXPECT(!why_fact(&scene.why, "classes").p && !why_fact(&scene.why, "causesLeftOut").p);
+    two->silent = true;
+    expect_group(&scene, "not every consumer reported its queues");
+    EXPECT(!why_fact(&scene.why, "notCheckedIsUsual").p);
+    end(&scene);
+}
+
+TEST(diagnosis, no_consumer_is_blamed_for_a_free_queue_if_all_have_equal_shares)
+{
+    struct scene scene;
+    begin(&scene, 4, 0);
+    struct consumer *one = join(&scene, "c1");
+    take_queue(&scene, one, 0);
+    expect_group(&scene, "Consumer c1 is connected and reports 1 queue of the topic");
+    struct consumer *two = join(&scene, "c2");
+    take_queue(&scene, two, 1);
+    expect_group(&scene, "queue 2 of T is allocated to no consumer");
+    EXPECT(!says(&scene, "is connected and reports"));
+    take_queue(&scene, one, 2);
+    expect_group(&scene, "Consumer c2 is connected and reports 1 queue of the topic");
+    end(&scene);
+}
+
+TEST(diagnosis, pops_are_left_behind_until_a_consumer_pulls_the_retry_topic)
+{
+    struct scene scene;
+    begin(&scene, 1, 2);
+    struct consumer *one = join_pulling(&scene, "c1");
+    EXPECT_EQ(pop_once(scene.flow).count, 2);
+    sim_run_for(scene.flow->sim, 100);
+    pull_from(one, 2, RESPONSE_PULL_NOT_FOUND);
+    expect_group(&scene, "do not get its unacknowledged pops and pop retries: 2");
+    EXPECT_EQ(flow_pull(scene.flow, "%RETRY%G", 0, 0, "*").code, RESPONSE_PULL_NOT_FOUND);
+    expect_group(&scene, "");
+    EXPECT(!has_finding(&scene, "do not get its unacknowledged pops"));
+    end(&scene);
+}
+
+TEST(diagnosis, shares_are_not_checked_without_the_route_of_their_topic)
+{
+    struct scene scene;
+    begin(&scene, 2, 0);
+    struct flow *flow = scene.flow;
+    flow_make_topic(flow, "U", 2);
+    join(&scene, "c1");
+    struct why_group_header header = {.consumer_group = SLICE("G")};
+    int32_t opaque =
+        caller_request(flow->caller, REQUEST_WHY_GROUP, &why_group_kind, &header, SLICE(""));
+    sim_run_for(flow->sim, 50);
+    flow_subscribe(flow, scene.consumers[0].caller, "c1", "G", "U", "*", 2);
+    join_to(&scene, "c2", "U", "*");
+    scene.why = why_read(caller_reply(flow->caller, opaque, 3000), &flow->arena, "");
+    why_expect_text(why_fact(&scene.why, "notChecked"), "has not read their route");
+    end(&scene);
+}
+
+TEST(diagnosis, settings_and_the_remark_on_order_follow_the_kind_of_listener)
+{
+    static const struct {
+        int32_t queues;
+        bool is_orderly;
+        const char *remark;
+    } cases[] = {
+        {2, false, "The listener is concurrent"},
+        {2, true, "Order holds only within a queue"},
+        {1, true, ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct scene scene;
+        begin(&scene, cases[i].queues, 1);
+        struct consumer *one = join(&scene, "c1");
+        set_property(one, "PROP_CONSUMEORDERLY", cases[i].is_orderly ? "true" : "false");
+        set_property(one, "consumeTimeout", "1");
+        set_property(one, "suspendCurrentQueueTimeMillis", "9000");
+        set_property(one, "pullInterval", "700");
+        for (int32_t id = 0; id < cases[i].queues; id++) {
+            take_queue(&scene, one, id)->locked = true;
+            commit(one, id, 1);
+        }
+        expect_group(&scene, cases[i].remark);
+        EXPECT_EQ(says(&scene, " order") || says(&scene, "Order holds"), cases[i].queues > 1);
+        EXPECT(says(&scene, "pullInterval=700"));
+        EXPECT_EQ(says(&scene, "consumeTimeout=1"), !cases[i].is_orderly);
+        EXPECT_EQ(says(&scene, "suspendCurrentQueueTimeMillis=9000"), cases[i].is_orderly);
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, an_http_consumer_counts_for_a_minute_after_its_last_receive)
+{
+    for (int has_class = 0; has_class < 2; has_class++) {
+        struct scene scene;
+        begin(&scene, 1, 1);
+        if (has_class) {
+            set_key(&scene, "subscriptionConsistency=isolate");
+            leave(&scene, join(&scene, "c1"));
+        }
+        struct pop_header header = pop_fields(scene.flow);
+        header.is_http = true;
+        header_set(&header, pop, is_http);
+        struct popped popped = pop_with(scene.flow, &header);
+        expect_group(&scene, "group G keeps up: the oldest message of its lag of 1 is");
+        expect_causes(&scene, "messages_in_flight");
+        EXPECT_TEXT(why_fact(&scene.why, "members"), "1");
+        EXPECT_EQ(pop_ack(scene.flow, "G", &popped.messages[0]), RESPONSE_SUCCESS);
+        sim_run_for(scene.flow->sim, 61000);
+        expect_group(&scene, "no consumer of group G is connected");
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, the_age_of_a_lag_is_that_of_the_oldest_message_in_any_queue)
+{
+    struct scene scene;
+    begin(&scene, 3, 0);
+    struct consumer *one = join(&scene, "c1");
+    send_many(&scene, 1, 1);
+    sim_run_for(scene.flow->sim, 3000);
+    send_many(&scene, 0, 1);
+    send_many(&scene, 2, 1);
+    for (int32_t id = 0; id < 3; id++)
+        take_queue(&scene, one, id);
+    expect_group(&scene, "keeps up: the oldest message of its lag of 3 is 3.");
+    end(&scene);
+}
+
+TEST(diagnosis, deleting_a_group_is_suggested_only_after_its_lag_has_waited_for_an_hour)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    commit(&(struct consumer){.caller = scene.flow->caller}, 0, 0);
+    expect_group(&scene, "To see what waits, run 'skylark admin group describe G'");
+    sim_process_set_clock(scene.flow->process, 3700000);
+    sim_run_for(scene.flow->sim, 1000);
+    expect_group(&scene, "If its application is gone, run 'skylark admin group delete G'");
+    end(&scene);
+}
+
+TEST(diagnosis, a_scrape_leaves_a_single_consumer_alone_while_it_keeps_up)
+{
+    struct scene scene;
+    begin(&scene, 2, 0);
+    struct consumer *one = join(&scene, "c1");
+    take_queue(&scene, one, 0);
+    take_queue(&scene, one, 1);
+    scrape_cause(&scene, "queues_without_consumer");
+    EXPECT(!caller_asked(one->caller, REQUEST_GET_CONSUMER_RUNNING_INFO, 1000));
+    join(&scene, "c2");
+    scrape_cause(&scene, "queues_without_consumer");
+    struct answer *question = caller_asked(one->caller, REQUEST_GET_CONSUMER_RUNNING_INFO, 1000);
+    EXPECT(question);
+    answer_free(question);
+    end(&scene);
+}
+
+TEST(diagnosis, a_waiting_retry_is_the_answer_only_without_other_lag)
+{
+    struct scene scene;
+    begin(&scene, 1, 30);
+    struct consumer *one = join(&scene, "c1");
+    take_queue(&scene, one, 0);
+    struct send_back_header back = {.group = SLICE("G"), .offset = 0, .delay_level = 5};
+    expect_code(one->caller, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &back, NULL, 0);
+    commit(one, 0, 30);
+    sim_run_for(scene.flow->sim, 1000);
+    expect_group(&scene, "A consumer has failed or postponed them");
+    send_many(&scene, 0, 3);
+    expect_group(&scene, "keeps up: the oldest message of its lag of 3 is");
+    expect_causes(&scene, "retries_waiting");
+    end(&scene);
+}
+
+TEST(diagnosis, only_pull_consumers_may_get_the_same_messages_on_purpose)
+{
+    for (int pulls = 0; pulls < 2; pulls++) {
+        struct scene scene;
+        begin(&scene, 2, 1);
+        for (int32_t id = 0; id < 2; id++) {
+            struct consumer *consumer = (pulls ? join_pulling : join)(&scene, id ? "c2" : "c1");
+            consumer->silent = true;
+            take_queue(&scene, consumer, id);
+            commit(consumer, id, 1);
+        }
+        expect_group(&scene, pulls ? "one of its 2 consumers, unless they assign() or pull()"
+                                   : "one of its 2 consumers: if one misses");
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, runs_that_never_commit_concern_only_their_queue)
+{
+    struct scene scene;
+    begin(&scene, 2, 1);
+    for (int run = 0; run < 3; run++) {
+        struct consumer *one = join(&scene, "c");
+        pull_from(one, 0, RESPONSE_SUCCESS);
+        leave(&scene, one);
+    }
+    expect_queue(&scene, 0, "3 consumers in a row");
+    expect_queue(&scene, 1, "no consumer of group G is connected");
+    end(&scene);
+}
+
+TEST(diagnosis, a_shared_queue_is_named_beside_another_cause_in_its_topic)
+{
+    struct scene scene;
+    begin(&scene, 2, 1);
+    struct consumer *one = join_pulling(&scene, "c1"), *two = join_pulling(&scene, "c2");
+    for (int offset = 0; offset < 10; offset++) {
+        pull_from(one, offset, RESPONSE_SUCCESS);
+        pull_from(two, offset, RESPONSE_SUCCESS);
+        commit(one, 0, offset + 1);
+        sim_run_for(scene.flow->sim, 4000);
+        send_many(&scene, 0, 1);
+    }
+    expect_group(&scene, "have both received the same messages of queue 0");
+    expect_causes(&scene, "queues_with_several_consumers queue_not_requested");
+    end(&scene);
+}
+
+TEST(diagnosis, a_broadcaster_that_missed_the_first_message_of_a_new_topic_is_a_warning)
+{
+    struct scene scene;
+    begin(&scene, 3, 0);
+    send_many(&scene, 1, 1);
+    sim_run_for(scene.flow->sim, 30000);
+    struct consumer *one = join_broadcast(&scene, "c1");
+    struct pull_header pull = {.topic = SLICE("T"),
+                               .consumer_group = SLICE("G"),
+                               .queue_id = 1,
+                               .queue_offset = 1,
+                               .max_msg_nums = 1};
+    expect_code(one->caller, REQUEST_PULL_MESSAGE, &pull_kind, &pull, "", RESPONSE_PULL_NOT_FOUND);
+    expect_group(&scene, "at the end, within a minute of the topic's first message");
+    EXPECT(scene.why.causes.items[0].warning);
+    end(&scene);
+}
+
+TEST(diagnosis, a_broadcaster_that_is_newer_than_a_message_may_have_skipped_it)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    sim_run_for(scene.flow->sim, 5000);
+    pull_from(join_broadcast(&scene, "c1"), 0, RESPONSE_SUCCESS);
+    expect_message(&scene, "K0", "Consumer c1 was first seen reading the topic after the message");
+    end(&scene);
+}
+
+TEST(diagnosis, a_new_grpc_group_that_began_with_old_messages_is_noted)
+{
+    struct scene scene;
+    begin(&scene, 1, 3);
+    sim_run_for(scene.flow->sim, 20000);
+    report_guests(&scene, "{'clientId':'g1','group':'G'}");
+    struct popped popped = pop_once(scene.flow);
+    EXPECT_EQ(pop_ack_batch(scene.flow, "G", popped.messages, 3), RESPONSE_SUCCESS);
+    expect_group(&scene, "s ago at offset 0 of queue 0 of T, with a message that was 20 s old");
+    end(&scene);
+}
+
+static struct consumer *join_as_java(struct scene *scene)
+{
+    struct consumer *consumer = join(scene, "c1");
+    caller_close(consumer->caller);
+    consumer->caller = flow_caller(scene->flow);
+    caller_act_as_java(consumer->caller);
+    flow_subscribe(scene->flow, consumer->caller, "c1", "G", "T", "*", 1);
+    return consumer;
+}
+
+static void expect_spared(struct scene *scene, bool is_spared)
+{
+    expect_group(scene, "");
+    struct slice unchecked = why_fact(&scene->why, "notChecked");
+    EXPECT_EQ(unchecked.n && text_contains(unchecked, "Java consumers that are new"), is_spared);
+}
+
+TEST(diagnosis, a_java_consumer_is_not_asked_while_it_pulls_a_queue_without_an_offset)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct consumer *one = join_as_java(&scene);
+    pull_from(one, 0, RESPONSE_SUCCESS);
+    expect_spared(&scene, true);
+    commit(one, 0, 1);
+    expect_spared(&scene, false);
+    end(&scene);
+}
+
+TEST(diagnosis, a_new_java_consumer_is_not_asked_while_it_may_read_from_other_brokers)
+{
+    struct scene scene = {.flow = flow_start((const char *[]){"namesrvAddr=10.0.0.1:9876", NULL})};
+    join_as_java(&scene);
+    expect_spared(&scene, true);
+    sim_run_for(scene.flow->sim, 75000);
+    expect_spared(&scene, false);
+    end(&scene);
+}
+
+TEST(diagnosis, silent_consumers_are_named_with_the_shortest_silence)
+{
+    struct scene scene;
+    begin(&scene, 1, 0);
+    caller_pause(join(&scene, "a")->caller, true);
+    sim_run_for(scene.flow->sim, 45000);
+    take_queue(&scene, join(&scene, "b"), 0);
+    expect_group(&scene, "consumer a is connected but silent, with no answer for 29 s, and so "
+                         "gets no queues");
+    report_guests(&scene, "{'clientId':'g1','group':'G','stalledMillis':7000},"
+                          "{'clientId':'g2','group':'G','stalledMillis':90000}");
+    expect_group(&scene, "are connected but silent, with no answer for 7 s, and so get no queues");
+    end(&scene);
+}
+
+TEST(diagnosis, the_grpc_consumers_with_the_oldest_message_and_the_longest_stall_are_named)
+{
+    struct scene scene;
+    begin(&scene, 1, 4);
+    EXPECT_EQ(pop_once(scene.flow).count, 4);
+    sim_run_for(scene.flow->sim, 30000);
+    report_guests(
+        &scene, "{'clientId':'g1','group':'G','held':1,'heldMillis':30000,'stalledMillis':1000},"
+                "{'clientId':'g2','group':'G','held':3,'heldMillis':20000,'stalledMillis':20000}");
+    expect_group(&scene, "g2 holds 3 of the group's messages and has finished none for 20 s");
+    EXPECT(has_finding(&scene, "g1 holds 1 of the group's messages, the oldest for 30 s"));
+    end(&scene);
+}
+
+TEST(diagnosis, a_queue_is_hot_only_while_its_consumer_works_on_it)
+{
+    static const char hot[] = "queue 1 of T gets far more messages than the other 1";
+    struct scene scene;
+    begin(&scene, 2, 0);
+    take_queue(&scene, join(&scene, "c1"), 0);
+    take_queue(&scene, join(&scene, "c2"), 1);
+    send_many(&scene, 1, 40);
+    sim_run_for(scene.flow->sim, 16000);
+    expect_group(&scene, hot);
+    expect_queue(&scene, 1, hot);
+    expect_queue(&scene, 0, "holds no messages");
+    expect_causes(&scene, "");
+    sim_run_for(scene.flow->sim, 50000);
+    expect_group(&scene, "c2 has stopped asking");
+    expect_causes(&scene, "queue_not_requested");
+    end(&scene);
+}
+
+TEST(diagnosis, messages_that_were_delivered_do_not_wait_to_be_requested)
+{
+    for (int pops = 0; pops < 2; pops++) {
+        struct scene scene;
+        begin(&scene, 1, 1);
+        struct consumer *one = join(&scene, "c1");
+        if (pops) {
+            struct popped popped = pop_once(scene.flow);
+            EXPECT_EQ(pop_ack(scene.flow, "G", &popped.messages[0]), RESPONSE_SUCCESS);
+        } else {
+            take_queue(&scene, one, 0);
+        }
+        send_many(&scene, 0, 2);
+        sim_run_for(scene.flow->sim, 6000);
+        expect_group(&scene, "2 messages of queue 0 of T wait to be requested, the oldest for 6 s");
+        EXPECT(says(&scene, pops ? "The last pop" : "The last pull"));
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, the_pace_of_each_consumer_is_judged)
+{
+    struct scene scene;
+    struct client_rates rates[] = {{.topic = SLICE("T"), .ok_tps = 100},
+                                   {.topic = SLICE("T"), .ok_tps = 1}};
+    begin(&scene, 2, 40);
+    for (int32_t id = 0; id < 2; id++) {
+        struct consumer *consumer = join(&scene, id ? "slow" : "fast");
+        take_queue(&scene, consumer, id)->cached = 40;
+        consumer->info.rates.items = &rates[id];
+        consumer->info.rates.count = 1;
+    }
+    expect_group(&scene, "the consumer slow is too slow for topic T: it finishes 1.0 messages");
+    end(&scene);
+}
+
+/* The broker samples each connection every 10 s from its start. */
+TEST(diagnosis, a_consumer_that_does_not_answer_is_frozen_only_if_it_sends_nothing_either)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct consumer *one = join(&scene, "c1");
+    one->silent = true;
+    take_queue(&scene, one, 0);
+    sim_run_for(scene.flow->sim, 19000);
+    pull_from(one, 1, RESPONSE_PULL_NOT_FOUND);
+    sim_run_for(scene.flow->sim, 1200);
+    expect_group(&scene, "message K0 at offset 0 has held back");
+    sim_run_for(scene.flow->sim, 5000);
+    expect_group(&scene, "consumer c1 does not answer, and has neither pulled nor finished a "
+                         "message of queue 0 of T for 8 s");
+    end(&scene);
+}
+
+TEST(diagnosis, without_running_info_an_empty_queue_that_push_consumers_never_poll_is_named)
+{
+    for (int pulls = 0; pulls < 2; pulls++) {
+        struct scene scene;
+        begin(&scene, 2, 0);
+        struct consumer *one = (pulls ? join_pulling : join)(&scene, "c1");
+        one->silent = true;
+        sim_run_for(scene.flow->sim, 61000);
+        pull_from(one, 0, RESPONSE_PULL_NOT_FOUND);
+        expect_group(&scene, pulls ? "nothing to consume" : "queue 1 of T is allocated to no");
+        end(&scene);
+    }
+}
+
+TEST(diagnosis, the_message_that_holds_a_queue_is_the_oldest_cached_one_from_the_offset_on)
+{
+    struct scene scene;
+    struct client_rates rates = {.topic = SLICE("T"), .failed_tps = 1};
+    begin(&scene, 1, 10);
+    struct consumer *one = join(&scene, "c1");
+    struct client_queue_state *cache = take_queue(&scene, one, 0);
+    commit(one, 0, 3);
+    sim_run_for(scene.flow->sim, 6000);
+    *cache = (struct client_queue_state){.cached = 1, .cached_min_offset = 5, .locked = true};
+    expect_group(&scene, "message K5 at offset 5 has held back");
+    set_property(one, "PROP_CONSUMEORDERLY", "true");
+    one->info.rates.items = &rates;
+    one->info.rates.count = 1;
+    expect_group(&scene, "message K5 at offset 5 has blocked");
+    cache->cached_min_offset = 0;
+    expect_group(&scene, "message K3 at offset 3 has blocked");
+    end(&scene);
+}
+
+TEST(diagnosis, of_three_consumers_of_one_queue_the_first_two_are_named)
+{
+    static const char *const ids[] = {"c1", "c2", "c3"};
+    struct scene scene;
+    begin(&scene, 3, 1);
+    for (size_t i = 0; i < 3; i++)
+        take_queue(&scene, join(&scene, ids[i]), 0);
+    expect_queue(&scene, 0, "queue 0 of T is allocated to both c1 and c2");
+    end(&scene);
+}
+
+TEST(diagnosis, of_equally_near_topics_the_first_by_name_is_suggested)
+{
+    static const char *const topics[] = {"orders-c", "orders-a", "orders-e", "orders-b",
+                                         "orders-d"};
+    struct scene scene;
+    begin(&scene, 1, 0);
+    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
+        flow_make_topic(scene.flow, topics[i], 1);
+    join_to(&scene, "c1", "orders-x", "*");
+    expect_group(&scene, "The nearest topic is orders-a.");
+    end(&scene);
+}
+
+TEST(diagnosis, a_filter_without_matches_is_a_warning_once_the_offset_has_moved)
+{
+    struct scene scene;
+    begin(&scene, 1, 3);
+    struct consumer *one = join_to(&scene, "c1", "T", "green");
+    for (int64_t offset = 0; offset <= 3; offset += 3) {
+        commit(one, 0, offset);
+        expect_group(&scene, "");
+        EXPECT_EQ(has_finding(&scene, "The group has got no message"), offset > 0);
+    }
+    end(&scene);
+}
+
+TEST(diagnosis, skipped_messages_are_not_called_unread_while_the_group_has_two_subscriptions)
+{
+    struct scene scene;
+    begin(&scene, 2, 1);
+    set_key(&scene, "subscriptionConsistency=share");
+    flow_send(scene.flow, "T", 0, "TAGS=blue", "x");
+    flow_send(scene.flow, "T", 0, "TAGS=green", "x");
+    join_to(&scene, "c1", "T", "red");
+    expect_group(&scene, "");
+    EXPECT(has_finding(&scene, "no other group reads the topic"));
+    join_to(&scene, "c2", "T", "blue");
+    expect_group(&scene, "");
+    EXPECT(!has_finding(&scene, "no other group reads the topic"));
+    end(&scene);
+}
+
+TEST(diagnosis, the_only_class_of_a_group_is_told_what_its_filter_leaves_unread)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    set_key(&scene, "subscriptionConsistency=isolate");
+    flow_send(scene.flow, "T", 0, "TAGS=blue", "x");
+    join_to(&scene, "c1", "T", "red");
+    expect_group(&scene, "");
+    EXPECT(has_finding(&scene, "no other group reads the topic"));
+    end(&scene);
+}
+
+TEST(diagnosis, retry_settings_are_named_only_for_a_message_that_has_failed)
+{
+    struct scene scene;
+    begin(&scene, 1, 2);
+    struct consumer *one = join(&scene, "c1");
+    set_property(one, "maxReconsumeTimes", "3");
+    set_property(one, "decodeReadBody", "false");
+    take_queue(&scene, one, 0);
+    struct send_back_header back = {.group = SLICE("G"), .offset = 0, .delay_level = 5};
+    expect_code(one->caller, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &back, NULL, 0);
+    commit(one, 0, 2);
+    sim_run_for(scene.flow->sim, 1000);
+    expect_message(&scene, "K0", "Consumer c1 has maxReconsumeTimes=3");
+    expect_message(&scene, "K1", "Consumer c1 has decodeReadBody=false");
+    EXPECT(!says(&scene, "maxReconsumeTimes"));
+    end(&scene);
+}
+
+TEST(diagnosis, a_message_that_waits_lists_what_keeps_the_group_from_its_queue)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    scene.flow->stays_warm = true;
+    join(&scene, "c1");
+    set_readable(&scene, false);
+    sim_run_for(scene.flow->sim, 1000);
+    expect_message(&scene, "K0", "group G is forbidden to read topic T");
+    expect_causes(&scene, "topic_forbidden queues_without_consumer");
     end(&scene);
 }

@@ -109,6 +109,7 @@ TEST(undelivered, the_producers_that_leave_a_transaction_open_are_named)
     answer_free(check);
     caller_oneway(other, REQUEST_END_TRANSACTION, &end_transaction_kind, &end, SLICE(""));
     expect_group(f, "answered UNKNOWN. The transaction came from ");
+    expect_message(f, "the transaction checker of producer group P answers UNKNOWN");
     caller_close(other);
     flow_stop(f);
 }
@@ -390,4 +391,28 @@ TEST(undelivered, producers_with_one_instance_name_are_named)
         caller_close(caller);
         flow_stop(f);
     }
+}
+
+TEST(undelivered, a_new_transaction_does_not_hide_one_that_stays_open)
+{
+    struct flow *f = begin();
+    join_producers(f, f->caller, "c1");
+    flow_send(f, "T", 0, "UNIQ_KEY=A;TRAN_MSG=true;PGROUP=P", "x");
+    sim_run_for(f->sim, 33000);
+    flow_send(f, "T", 0, "UNIQ_KEY=B;TRAN_MSG=true;PGROUP=P", "x");
+    EXPECT(expect_group(f, "2 messages of topic T are in open transactions, which consumers do not "
+                           "see. One is 36 s old and was due for 3 checks"));
+    flow_stop(f);
+}
+
+TEST(undelivered, a_transaction_that_has_used_up_its_checks_is_called_given_up)
+{
+    struct flow *f = begin();
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "transactionCheckMax=1", NULL),
+              0);
+    join_producers(f, f->caller, "c1");
+    flow_send(f, "T", 0, "UNIQ_KEY=A;TRAN_MSG=true;PGROUP=P", "x");
+    sim_run_for(f->sim, 35000);
+    expect_group(f, "a recent transaction of topic T was given up unresolved after 1 check");
+    flow_stop(f);
 }
