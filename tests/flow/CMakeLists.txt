@@ -40,6 +40,10 @@ flow_program(flow_test
     consuming/retry_flow.c
     operations/quota_flow.c
     operations/rates_flow.c
+    operations/operator_kit.c
+    operations/quota_admin_flow.c
+    operations/holdings_flow.c
+    operations/user_shares_flow.c
     operations/diagnosis_flow.c
     operations/undelivered_flow.c
     operations/why_flow.c
@@ -52,6 +56,10 @@ flow_program(flow_test
     consuming/consistency_flow.c
     consuming/sharing_flow.c
     operations/stats_flow.c
+    operations/outcome_windows_flow.c
+    operations/broker_queries_flow.c
+    operations/connections_flow.c
+    operations/account_queries_flow.c
     operations/summary_flow.c
     operations/large_tables_flow.c
     sending/timer_flow.c
@@ -233,6 +241,7 @@ flow_program(kinds_flow_test
   SOURCES consuming/classes_kit.c definitions/groups_flow.c definitions/kinds_kit.c
     definitions/local_entries_flow.c
     bridges/rule_kit.c bridges/rule_remote_flow.c
+    definitions/list_requests_flow.c definitions/adopted_accounts_flow.c
     definitions/returning_flow.c definitions/settings_flow.c definitions/topics_flow.c
   USES managed_kit)
 

@@ -1,5 +1,6 @@
 /* metrics_flow.c - what a broker tells of known traffic to whoever scrapes it. */
 #include "flow/consuming/pop_kit.h"
+#include "flow/operations/operator_kit.h"
 
 #include "base/log.h"
 #include "base/metrics/metric_text.h"
@@ -600,4 +601,130 @@ TEST(watch, names_of_codes_are_those_of_the_lists_and_unknown_ones_are_numbers)
     assert_string_equal(request_name(-7, text), "-7");
     assert_string_equal(response_name(RESPONSE_SUCCESS, text), "SUCCESS");
     assert_string_equal(response_name(123456, text), "123456");
+}
+
+/* Returns the value of the first series of the metric whose labels contain `part`, or -1 if there is none. */
+static int64_t value_of(struct flow *f, const char *name, const char *part)
+{
+    struct buf page = look(f);
+    int64_t value = -1;
+    for (char *rest = (char *)page.p, *line; value < 0 && (line = strsep(&rest, "\n"));) {
+        bool is_of_metric = !strncmp(line, name, strlen(name)) && line[strlen(name)] == '{';
+        if (is_of_metric && strstr(line, part)) value = strtoll(strrchr(line, ' '), NULL, 10);
+    }
+    buf_done(&page);
+    return value;
+}
+
+TEST(scrape, the_use_of_the_disk_and_the_sizes_of_topics_are_shown_where_they_are_known)
+{
+    struct flow *f = flow_start(scraped);
+    sim_fs_set_used(f->disk, 42);
+    flow_make_topic(f, "T", 1);
+    flow_make_topic(f, "Empty", 1);
+    EXPECT_EQ(value_of(f, "rocketmq_storage_message_reserve_time_milliseconds", ""), -1);
+    flow_send(f, "T", 0, "", "x");
+    sim_run_for(f->sim, 21000);
+    assert_in_range(value_of(f, "rocketmq_storage_message_reserve_time_milliseconds", ""), 21000, 22000);
+    EXPECT_EQ(value_of(f, "skylark_disk_used_percent", ""), 42);
+    EXPECT_EQ(value_of(f, "rocketmq_storage_size_bytes", ""), -1); /* The simulated disk has no size. */
+    EXPECT_EQ(value_of(f, "skylark_topic_size_bytes", "\"local\",topic=\"T\""), flow_pull(f, "T", 0, 0, "*").messages[0].record_bytes);
+    EXPECT_EQ(value_of(f, "skylark_topic_size_bytes", "\"tiered\""), -1);
+    EXPECT_EQ(value_of(f, "skylark_topic_size_bytes", "\"Empty\""), -1);
+    flow_stop(f);
+}
+
+TEST(scrape, producers_are_counted_beside_consumers)
+{
+    struct flow *f = flow_start(scraped);
+    operator_do(f, NULL, REQUEST_HEART_BEAT, "",
+                "{'clientID':'c','producerDataSet':[{'groupName':'P'},{'groupName':'Q'}],"
+                "'consumerDataSet':[{'groupName':'G','consumeType':'CONSUME_PASSIVELY'}]}");
+    EXPECT_EQ(value_of(f, "rocketmq_producer_connections", ""), 2);
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_connections", "consumer_group=\"G\""), 1);
+    flow_stop(f);
+}
+
+TEST(scrape, the_age_of_a_lag_is_that_of_its_oldest_queue)
+{
+    struct flow *f = flow_start(scraped);
+    flow_make_topic(f, "T", 3);
+    commit(f, "G", "T", 0, 0);
+    flow_send(f, "T", 1, "", "x");
+    sim_run_for(f->sim, 5000);
+    flow_send(f, "T", 0, "", "x");
+    flow_send(f, "T", 2, "", "x");
+    assert_in_range(value_of(f, "rocketmq_consumer_lag_latency_milliseconds", OF_G), 5000, 6000);
+    flow_stop(f);
+}
+
+TEST(scrape, a_new_subscriber_has_a_lag_and_only_one_that_pops_has_messages_in_flight)
+{
+    struct flow *f = flow_start(scraped);
+    flow_make_topic(f, "T", 1);
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_lag_messages", OF_G), 0);
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_inflight_messages", OF_G), -1);
+    operator_do(f, NULL, REQUEST_HEART_BEAT, "",
+                "{'clientID':'c','consumerDataSet':[{'groupName':'G','consumeType':'CONSUME_POP','messageModel':'CLUSTERING',"
+                "'subscriptionDataSet':[{'topic':'T','subString':'*'}]}]}");
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_inflight_messages", OF_G), 0);
+    flow_stop(f);
+}
+
+TEST(scrape, pop_retries_have_a_lag_from_their_first_message_on)
+{
+    struct flow *f = flow_start(scraped);
+    flow_make_topic(f, "T", 1);
+    commit(f, "G", "T", 0, 0);
+    flow_make_topic(f, "%RETRY%G_T", 1);
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_lag_messages", "is_retry=\"true\""), -1);
+    EXPECT_EQ(flow_send(f, "%RETRY%G_T", 0, "", "x").code, RESPONSE_SUCCESS);
+    EXPECT_EQ(value_of(f, "rocketmq_consumer_lag_messages", "is_retry=\"true\""), 1);
+    flow_stop(f);
+}
+
+TEST(scrape, a_stopped_wheel_has_the_age_of_its_oldest_timer_even_if_that_is_not_in_memory)
+{
+    struct flow *f = flow_start((const char *[]){"metricsExporterType=PROM", "timerStopDequeue=true", NULL});
+    flow_make_topic(f, "T", 1);
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=5", "x");
+    sim_run_for(f->sim, 2000);
+    EXPECT_EQ(value_of(f, "rocketmq_timer_message_snapshot", "timer_bound_s=\"5\""), 1);
+    operator_do(f, NULL, REQUEST_UPDATE_BROKER_CONFIG, "", "timerStopEnqueue=true");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=5", "x");
+    sim_run_for(f->sim, 13000);
+    flow_evict(f);
+    assert_in_range(value_of(f, "rocketmq_timer_enqueue_latency_milliseconds", ""), 13000, 14000);
+    assert_in_range(value_of(f, "rocketmq_timer_dequeue_latency_milliseconds", ""), 9000, 12000);
+    flow_stop(f);
+}
+
+TEST(scrape, the_traffic_of_each_user_is_counted_by_direction)
+{
+    struct flow *f = access_start(scraped);
+    operator_set_quota(f, "default-topic", "messagesIn", 1000);
+    for (int i = 0; i < 3; i++) access_send(f, "writer", "mine", "");
+    operator_do(f, "reader", REQUEST_PULL_MESSAGE, PULL_FIELDS "consumerGroup=G&topic=mine&maxMsgNums=2", NULL);
+    sim_run_for(f->sim, 21000);
+    EXPECT_EQ(value_of(f, "skylark_quota_user_messages_total", "direction=\"in\""), 3);
+    EXPECT_EQ(value_of(f, "skylark_quota_user_bytes_total", "direction=\"in\""), 3 * strlen("body"));
+    EXPECT_EQ(value_of(f, "skylark_quota_user_messages_total", "user=\"reader\""), 2);
+    EXPECT_EQ(value_of(f, "skylark_quota_user_bytes_total", "direction=\"out\""), 2 * strlen("body"));
+    EXPECT_EQ(value_of(f, "skylark_quota_user_messages_total", "user=\"mine\""), -1);
+    flow_stop(f);
+}
+
+TEST(scrape, a_throttled_topic_is_named_and_a_throttled_client_is_not)
+{
+    struct flow *f = flow_start(scraped);
+    flow_make_topic(f, "T", 1);
+    operator_set_quota(f, "topic/T", "bytesIn", 10);
+    operator_do(f, NULL, REQUEST_SEND_MESSAGE_V2, SEND_FIELDS "b=T", "twelve bytes");
+    EXPECT_EQ(value_of(f, "skylark_quota_throttled_milliseconds_total", "name=\"T\""), 200);
+    operator_set_quota(f, "default-user", "bytesIn", 10);
+    operator_do(f, NULL, REQUEST_SEND_MESSAGE_V2, SEND_FIELDS "b=BenchmarkTest&skylarkClient=app", "twelve bytes");
+    EXPECT_EQ(value_of(f, "skylark_quota_throttled_milliseconds_total", "kind=\"client\""), 200);
+    expect_not_in(f, "\"app\"");
+    flow_stop(f);
 }

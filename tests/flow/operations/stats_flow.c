@@ -1,6 +1,7 @@
 /* stats_flow.c - what topics took and groups got, as tools are told (315, 202, 208). */
 #include "flow/flow.h"
 
+#include "broker/stats/delivered.h"
 #include "broker/stats/stats.h"
 #include "codec/body/body_stats.h"
 
@@ -182,4 +183,33 @@ TEST(overview, a_read_mode_is_taken_and_changes_nothing)
     h.mode = 7;
     EXPECT_EQ(flow_code(f, REQUEST_SET_COMMITLOG_READ_MODE, &read_mode_kind, &h, NULL, remark), RESPONSE_INVALID_PARAMETER);
     flow_stop(f);
+}
+
+TEST(stats, a_deleted_topic_or_group_counts_from_zero_and_leaves_similar_names_alone)
+{
+    struct stats s;
+    struct stats_sum sum;
+    stats_init(&s);
+    stats_add_delivery(&s, SLICE("C"), SLICE("TT"), SLICE("H"), 3, 300);
+    stats_add_delivery(&s, SLICE("C"), SLICE("T"), SLICE("G"), 5, 500);
+    stats_forget_topic(&s, SLICE("T"));
+    EXPECT_EQ(stats_delivered(&s, SLICE("TT"), SLICE("H")), 3);
+    stats_add_delivery(&s, SLICE("C"), SLICE("T"), SLICE("G"), 2, 200);
+    EXPECT_EQ(stats_delivered(&s, SLICE("T"), SLICE("G")), 2);
+    stats_add(&s, STATS_GROUP_TIMED_OUT, SLICE("G"), 1);
+    stats_forget_group(&s, SLICE("G"));
+    EXPECT(!stats_of(&s, STATS_GROUP_OUT, SLICE("G"), SPAN_DAY, &sum));
+    EXPECT(!stats_of(&s, STATS_GROUP_TIMED_OUT, SLICE("G"), SPAN_DAY, &sum));
+    EXPECT(stats_of(&s, STATS_GROUP_OUT, SLICE("H"), SPAN_DAY, &sum));
+    stats_done(&s);
+}
+
+TEST(stats, the_longest_send_time_is_kept)
+{
+    struct stats s;
+    stats_init(&s);
+    stats_put_took(&s, 150);
+    stats_put_took(&s, 20);
+    EXPECT_EQ(s.put_longest_ms, 150);
+    stats_done(&s);
 }

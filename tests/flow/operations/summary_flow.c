@@ -1,30 +1,23 @@
 /* The summaries of topics, groups and consumers, and the hour of samples (90044 to 90048). */
-#include "flow/security/access_kit.h"
 #include "flow/consuming/classes_kit.h"
+#include "flow/operations/operator_kit.h"
 #include "flow/operations/why_kit.h"
 
+#include "broker/stats/group_outcomes.h"
+#include "broker/summary/summaries.h"
 #include "codec/body/body_summary.h"
 
 #include <stdio.h>
 
-enum { PERIOD_MS = 10000, HOUR_SAMPLES = 360 };
+enum { PERIOD_MS = 10000, SAMPLES_PER_HOUR = 360 };
 
 static const char *const keeps_connections[] = {"serverChannelMaxIdleTimeSeconds=0", NULL};
-
-/* `user` is NULL where security is off. The result lies in the flow's arena. */
-static void ask_as(struct flow *flow, const char *user, int32_t code, const char *fields,
-                   const struct bean *bean, void *out)
-{
-    const struct frame *reply = access_ask(flow, user, code, NULL, "%s", fields);
-    EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
-    EXPECT_OK(bean_decode(bean, reply->body, &flow->arena, "summary", out));
-}
 
 static struct group_summary find_group(struct flow *flow, const char *user, const char *name)
 {
     struct group_summaries all;
-    ask_as(flow, user, REQUEST_GET_GROUP_SUMMARIES, "ages=true&diff=true", &group_summaries_bean,
-           &all);
+    operator_read(flow, user, REQUEST_GET_GROUP_SUMMARIES, "ages=true&diff=true",
+                  &group_summaries_bean, &all);
     for (size_t i = 0; i < all.rows.count; i++) {
         if (slice_eq(all.rows.items[i].name, slice_text(name))) return all.rows.items[i];
     }
@@ -35,7 +28,8 @@ static struct group_summary find_group(struct flow *flow, const char *user, cons
 static struct topic_summary find_topic(struct flow *flow, const char *user, const char *name)
 {
     struct topic_summaries all;
-    ask_as(flow, user, REQUEST_GET_TOPIC_SUMMARIES, "messages=true", &topic_summaries_bean, &all);
+    operator_read(flow, user, REQUEST_GET_TOPIC_SUMMARIES, "messages=true", &topic_summaries_bean,
+                  &all);
     for (size_t i = 0; i < all.rows.count; i++) {
         if (slice_eq(all.rows.items[i].name, slice_text(name))) return all.rows.items[i];
     }
@@ -46,14 +40,15 @@ static struct topic_summary find_topic(struct flow *flow, const char *user, cons
 static struct group_queues describe(struct flow *flow)
 {
     struct group_queues queues;
-    ask_as(flow, NULL, REQUEST_GET_GROUP_QUEUES, "consumerGroup=G", &group_queues_bean, &queues);
+    operator_read(flow, NULL, REQUEST_GET_GROUP_QUEUES, "consumerGroup=G", &group_queues_bean,
+                  &queues);
     return queues;
 }
 
 static struct traffic read_traffic(struct flow *flow)
 {
     struct traffic traffic;
-    ask_as(flow, NULL, REQUEST_GET_TRAFFIC, "history=true", &traffic_bean, &traffic);
+    operator_read(flow, NULL, REQUEST_GET_TRAFFIC, "history=true", &traffic_bean, &traffic);
     return traffic;
 }
 
@@ -84,15 +79,6 @@ static void expect_between(double value, double low, double high)
     EXPECT(value >= low && value <= high);
 }
 
-static void commit(struct flow *flow, const char *group, const char *topic, int queue_id,
-                   int offset)
-{
-    const struct frame *reply = access_ask(flow, NULL, REQUEST_UPDATE_CONSUMER_OFFSET, NULL,
-                                           "consumerGroup=%s&topic=%s&queueId=%d&commitOffset=%d",
-                                           group, topic, queue_id, offset);
-    EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
-}
-
 static void make_group(struct flow *flow, const char *user, const char *group)
 {
     EXPECT_EQ(
@@ -117,14 +103,14 @@ TEST(summary, a_pulling_group_lags_from_its_offset_also_when_the_message_is_not_
 {
     struct flow *flow = start_with_backlog();
     EXPECT_EQ(find_group(flow, NULL, "G").lag, SUMMARY_UNKNOWN);
-    commit(flow, "G", "T", 0, 1);
+    operator_commit(flow, "G", "T", 0, 1);
     flow_evict(flow);
     struct group_summary group = expect_lag(flow, 2);
     EXPECT_EQ(group.diff, 2);
     expect_between((double)group.lag_ms, 40000, 41000);
-    commit(flow, "G", "T", 0, 2);
+    operator_commit(flow, "G", "T", 0, 2);
     expect_between((double)expect_lag(flow, 1).lag_ms, 20000, 21000);
-    commit(flow, "G", "T", 0, 3);
+    operator_commit(flow, "G", "T", 0, 3);
     EXPECT_EQ(expect_lag(flow, 0).lag_ms, 0);
     EXPECT_EQ(access_ask(flow, NULL, REQUEST_GET_GROUP_QUEUES, NULL, "consumerGroup=absent")->code,
               RESPONSE_SUBSCRIPTION_GROUP_NOT_EXIST);
@@ -135,7 +121,7 @@ static void check_popped_lag(bool ordered)
 {
     struct flow *flow = start_with_backlog();
     flow->stays_warm = true;
-    commit(flow, "G", "T", 0, 0);
+    operator_commit(flow, "G", "T", 0, 0);
     struct pop_header header = pop_fields(flow);
     header.order = ordered;
     header_set(&header, pop, order);
@@ -261,7 +247,7 @@ TEST(summary, the_ring_keeps_an_hour_of_rates_and_lags)
     struct flow *flow = flow_start(keeps_connections);
     flow_make_topic(flow, "T", 1);
     make_group(flow, NULL, "G");
-    commit(flow, "G", "T", 0, 0);
+    operator_commit(flow, "G", "T", 0, 0);
     sim_run_for(flow->sim, PERIOD_MS + 1000);
     EXPECT(read_traffic(flow).now.send_p99_ms < 0);
     for (int i = 0; i < 20; i++) {
@@ -272,7 +258,7 @@ TEST(summary, the_ring_keeps_an_hour_of_rates_and_lags)
     EXPECT(traffic.now.send_p99_ms >= 0);
     expect_between(find_topic(flow, NULL, "T").in_tps, 1, 2);
     sim_run_for(flow->sim, 2 * PERIOD_MS);
-    commit(flow, "G", "T", 0, 15);
+    operator_commit(flow, "G", "T", 0, 15);
     sim_run_for(flow->sim, PERIOD_MS);
     traffic = read_traffic(flow);
     const struct traffic_sample *samples = traffic.history.items;
@@ -281,11 +267,11 @@ TEST(summary, the_ring_keeps_an_hour_of_rates_and_lags)
     EXPECT(samples[2].in_tps == 0 && samples[2].send_p99_ms < 0 && traffic.now.in_tps == 0);
     EXPECT(samples[0].lag == 0 && samples[1].lag == 20 && samples[2].lag == 20);
     EXPECT_EQ(samples[3].lag, 5);
-    sim_run_for(flow->sim, (int64_t)HOUR_SAMPLES * PERIOD_MS);
+    sim_run_for(flow->sim, (int64_t)SAMPLES_PER_HOUR * PERIOD_MS);
     traffic = read_traffic(flow);
-    EXPECT_EQ(traffic.history.count, HOUR_SAMPLES);
+    EXPECT_EQ(traffic.history.count, SAMPLES_PER_HOUR);
     expect_between((double)traffic.history.items[0].age_ms, 3590000, 3610000);
-    EXPECT_EQ(traffic.history.items[HOUR_SAMPLES - 1].lag, 5);
+    EXPECT_EQ(traffic.history.items[SAMPLES_PER_HOUR - 1].lag, 5);
     flow_stop(flow);
 }
 
@@ -296,18 +282,18 @@ TEST(summary, each_topic_and_group_has_its_own_history)
     flow_make_topic(flow, "Other", 1);
     make_group(flow, NULL, "G");
     make_group(flow, NULL, "H");
-    commit(flow, "G", "T", 0, 0);
-    commit(flow, "H", "T", 0, 0);
+    operator_commit(flow, "G", "T", 0, 0);
+    operator_commit(flow, "H", "T", 0, 0);
     sim_run_for(flow->sim, PERIOD_MS + 1000);
     for (int i = 0; i < 30; i++) {
         flow_send(flow, i < 20 ? "T" : "Other", 0, "TAGS=red", "x");
     }
     sim_run_for(flow->sim, 2 * PERIOD_MS);
-    commit(flow, "G", "T", 0, 15);
+    operator_commit(flow, "G", "T", 0, 15);
     sim_run_for(flow->sim, 3 * PERIOD_MS);
     struct traffic topic, group;
-    ask_as(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
-    ask_as(flow, NULL, REQUEST_GET_GROUP_HISTORY, "consumerGroup=G", &traffic_bean, &group);
+    operator_read(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
+    operator_read(flow, NULL, REQUEST_GET_GROUP_HISTORY, "consumerGroup=G", &traffic_bean, &group);
     static const int64_t lags[] = {0, 20, 20, 5, 5, 5};
     EXPECT(topic.history.count == 6 && group.history.count == 6);
     for (size_t i = 0; i < 6; i++) {
@@ -319,7 +305,7 @@ TEST(summary, each_topic_and_group_has_its_own_history)
     }
     EXPECT_EQ(access_ask(flow, NULL, REQUEST_DELETE_TOPIC_IN_BROKER, NULL, "topic=T")->code, 0);
     flow_make_topic(flow, "T", 1);
-    ask_as(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
+    operator_read(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
     EXPECT_EQ(topic.history.items[1].lag, 0);
     flow_stop(flow);
 }
@@ -335,7 +321,7 @@ TEST(summary, a_large_broker_serves_other_requests_meanwhile)
         char name[16];
         snprintf(name, sizeof name, "G%d", i);
         make_group(flow, NULL, name);
-        commit(flow, name, "T", 0, 0);
+        operator_commit(flow, name, "T", 0, 0);
     }
     EXPECT_EQ(find_group(flow, NULL, "G39").lag, 1);
     int32_t slow = access_begin(flow->caller, NULL, REQUEST_GET_GROUP_SUMMARIES, "", no_body);
@@ -376,9 +362,11 @@ TEST(summary, a_user_sees_the_statistics_only_of_what_it_may_get)
     EXPECT_EQ(find_group(flow, "root", "H").consumers, 1);
     struct group_summary group = find_group(flow, "viewer", "H");
     EXPECT(group.hidden && group.consumers < 0 && group.lag < 0 && group.tps < 0);
-    ask_as(flow, "viewer", REQUEST_GET_ALL_CONSUMERS, "", &consumer_summaries_bean, &consumers);
+    operator_read(flow, "viewer", REQUEST_GET_ALL_CONSUMERS, "", &consumer_summaries_bean,
+                  &consumers);
     EXPECT(consumers.rows.count == 0 && consumers.hidden == 1);
-    ask_as(flow, "root", REQUEST_GET_ALL_CONSUMERS, "", &consumer_summaries_bean, &consumers);
+    operator_read(flow, "root", REQUEST_GET_ALL_CONSUMERS, "", &consumer_summaries_bean,
+                  &consumers);
     EXPECT_TEXT(consumers.rows.items[0].connection.client_id, "secret-host");
     flow_stop(flow);
 }
@@ -395,7 +383,7 @@ TEST(summary, each_offset_counts_once_when_the_offset_table_grows_meanwhile)
     for (int i = 0; i < GROUPS; i++) {
         snprintf(text, sizeof text, "G%d", i);
         make_group(flow, NULL, text);
-        commit(flow, text, "T", 0, 0);
+        operator_commit(flow, text, "T", 0, 0);
     }
     int32_t slow =
         access_begin(flow->caller, NULL, REQUEST_GET_GROUP_SUMMARIES, "diff=true", no_body);
@@ -425,9 +413,201 @@ TEST(summary, the_history_of_a_user_has_the_lag_of_its_groups)
               RESPONSE_SUCCESS);
     access_add_entry(flow, "reader", "Allow", "Group:G", "Get");
     sim_run_for(flow->sim, 3 * PERIOD_MS);
-    ask_as(flow, "reader", REQUEST_GET_TRAFFIC, "history=true&skylarkVisibleOnly=true",
-           &traffic_bean, &traffic);
+    operator_read(flow, "reader", REQUEST_GET_TRAFFIC, "history=true&skylarkVisibleOnly=true",
+                  &traffic_bean, &traffic);
     EXPECT(traffic.history.count);
     EXPECT_EQ(traffic.history.items[traffic.history.count - 1].lag, 5);
+    flow_stop(flow);
+}
+
+static struct queue_summary describe_queue(struct flow *flow, const char *topic)
+{
+    struct group_queues group = describe(flow);
+    for (size_t i = 0; i < group.queues.count; i++) {
+        if (slice_eq(group.queues.items[i].topic, slice_text(topic))) return group.queues.items[i];
+    }
+    EXPECT(!"the topic is listed");
+    return (struct queue_summary){0};
+}
+
+static struct traffic_sample last_sample(struct flow *flow, const char *user, int32_t code,
+                                         const char *fields)
+{
+    struct traffic traffic;
+    operator_read(flow, user, code, fields, &traffic_bean, &traffic);
+    EXPECT(traffic.history.count);
+    return traffic.history.items[traffic.history.count - 1];
+}
+
+static void expect_rate(double value, double expected)
+{
+    expect_between(value, expected - 0.01, expected + 0.01);
+}
+
+TEST(summary, the_mode_of_a_queue_follows_the_last_request_or_else_the_settings)
+{
+    struct flow *flow = flow_start(NULL);
+    flow_make_topic(flow, "T", 1);
+    flow_subscribe(flow, flow->caller, "c", "G", "T", "*", 1);
+    EXPECT_EQ(find_group(flow, NULL, "G").type, CONSUME_PASSIVELY);
+    EXPECT_EQ(describe_queue(flow, "T").mode, MODE_PULL);
+    flow_send(flow, "T", 0, "", "x");
+    EXPECT_EQ(pop_once(flow).count, 1);
+    EXPECT_EQ(describe_queue(flow, "T").mode, MODE_POP);
+    sim_run_for(flow->sim, 100);
+    flow_pull(flow, "T", 0, 1, "*");
+    EXPECT_EQ(describe_queue(flow, "T").mode, MODE_PULL);
+    flow_make_topic(flow, "U", 1);
+    flow_subscribe(flow, flow->caller, "c", "G", "U", "*", 2);
+    operator_do(flow, NULL, REQUEST_SET_MESSAGE_REQUEST_MODE, "",
+                "{'consumerGroup':'G','topic':'U','mode':'POP'}");
+    EXPECT_EQ(describe_queue(flow, "U").mode, MODE_POP);
+    flow_stop(flow);
+}
+
+TEST(summary, a_connected_group_whose_topic_is_elsewhere_has_no_lag)
+{
+    struct flow *flow = flow_start(NULL);
+    flow_subscribe(flow, flow->caller, "c", "G", "Elsewhere", "*", 1);
+    struct group_summary group = find_group(flow, NULL, "G");
+    EXPECT(group.lag == 0 && group.lag_ms == 0);
+    flow_stop(flow);
+}
+
+TEST(summary, a_static_topic_is_described_by_its_logical_queue_and_offsets)
+{
+    struct flow *flow = flow_start(NULL);
+    operator_do(flow, NULL, REQUEST_UPDATE_AND_CREATE_STATIC_TOPIC,
+                TOPIC_FIELDS "topic=S&force=true",
+                "{'bname':'broker-a','topic':'S','totalQueues':4,'epoch':1,'hostedQueues':{3:["
+                "{'bname':'broker-b','gen':0,'queueId':1,'logicOffset':0},"
+                "{'bname':'broker-a','gen':1,'queueId':0,'logicOffset':100}]}}");
+    flow_subscribe(flow, flow->caller, "c", "G", "S", "*", 1);
+    for (int i = 0; i < 3; i++)
+        EXPECT_EQ(flow_send(flow, "S", 3, "", "x").queue_offset, 100 + i);
+    EXPECT_EQ(describe_queue(flow, "S").consumer_offset, -1);
+    operator_commit(flow, "G", "S", 3, 101);
+    struct queue_summary queue = describe_queue(flow, "S");
+    EXPECT_TEXT(queue.broker, "__syslo__global__");
+    EXPECT_EQ(queue.queue_id, 3);
+    EXPECT_EQ(queue.broker_offset, 103);
+    EXPECT_EQ(queue.consumer_offset, 101);
+    flow_stop(flow);
+}
+
+TEST(summary, a_topic_counts_the_messages_of_its_write_only_queues_and_dates_its_last_dead_letter)
+{
+    struct flow *flow = flow_start(NULL);
+    struct topic_summaries dead;
+    flow->stays_warm = true;
+    operator_set_queues(flow, "T", 1, 2);
+    flow_send(flow, "T", 1, "", "x");
+    EXPECT_EQ(find_topic(flow, NULL, "T").messages, 1);
+    make_group(flow, NULL, "G");
+    operator_do(flow, NULL, REQUEST_CONSUMER_SEND_MSG_BACK, "group=G&offset=0&delayLevel=-1", NULL);
+    sim_run_for(flow->sim, 1000);
+    operator_read(flow, NULL, REQUEST_GET_TOPIC_SUMMARIES, "deadLetters=true",
+                  &topic_summaries_bean, &dead);
+    EXPECT_EQ(dead.rows.count, 1);
+    EXPECT_EQ(dead.rows.items[0].last_store_ms,
+              flow_pull(flow, "%DLQ%G", 0, 0, "*").messages[0].store_ms);
+    flow_stop(flow);
+}
+
+TEST(summary, the_cache_of_store_times_grows_with_a_topic_and_outlasts_a_sample)
+{
+    struct flow *flow = start_with_backlog();
+    const struct ages *ages = &feature_summaries(flow->broker)->ages;
+    operator_commit(flow, "G", "T", 0, 0);
+    for (int32_t queues = 1; queues <= 4; queues += 3) {
+        flow_make_topic(flow, "T", queues);
+        describe(flow);
+        sim_run_for(flow->sim, PERIOD_MS);
+        EXPECT_EQ(ages->queue_count, queues);
+    }
+    flow_stop(flow);
+}
+
+TEST(summary, an_idle_broker_counts_its_lag_only_every_five_minutes)
+{
+    struct flow *flow = flow_start(keeps_connections);
+    const struct history *history = &feature_summaries(flow->broker)->history;
+    sim_run_for(flow->sim, PERIOD_MS + 1000);
+    EXPECT_EQ(history->counted_at, 1);
+    sim_run_for(flow->sim, 29 * PERIOD_MS);
+    EXPECT_EQ(history->counted_at, 1);
+    sim_run_for(flow->sim, PERIOD_MS);
+    EXPECT_EQ(history->counted_at, 31);
+    flow_stop(flow);
+}
+
+TEST(summary, a_sample_has_the_use_of_the_disk)
+{
+    struct flow *flow = flow_start(NULL);
+    sim_fs_set_used(flow->disk, 42);
+    sim_run_for(flow->sim, 2 * PERIOD_MS + 1000);
+    expect_between(read_traffic(flow).now.disk_ratio, 0.415, 0.425);
+    flow_stop(flow);
+}
+
+TEST(summary, the_history_of_a_group_without_lag_has_its_deliveries_and_their_outcomes)
+{
+    struct flow *flow = flow_start(NULL);
+    flow_make_topic(flow, "T", 1);
+    operator_commit(flow, "G", "T", 0, 0);
+    for (int i = 0; i < 10; i++)
+        flow_send(flow, "T", 0, "", "x");
+    sim_run_for(flow->sim, PERIOD_MS + 1000);
+    flow_pull(flow, "T", 0, 0, "*");
+    operator_commit(flow, "G", "T", 0, 10);
+    group_outcomes_add(flow->broker, SLICE("G"), SLICE("T"), DELIVERY_FAILED, 20);
+    group_outcomes_add(flow->broker, SLICE("G"), SLICE("T"), DELIVERY_TIMED_OUT, 40);
+    sim_run_for(flow->sim, PERIOD_MS);
+    struct traffic_sample sample =
+        last_sample(flow, NULL, REQUEST_GET_GROUP_HISTORY, "consumerGroup=G");
+    EXPECT_EQ(sample.lag, 0);
+    expect_rate(sample.out_tps, 1);
+    expect_rate(sample.finished_tps, 1);
+    expect_rate(sample.failed_tps, 2);
+    expect_rate(sample.timed_out_tps, 4);
+    flow_stop(flow);
+}
+
+TEST(summary, the_history_of_a_broadcasting_group_has_the_rate_of_its_topics_and_no_lag)
+{
+    struct flow *flow = classes_flow_start(NULL);
+    struct class_consumer consumer = consumer_connect(flow, "one");
+    consumer.model = MODEL_BROADCASTING;
+    EXPECT_EQ(consumer_subscribe(&consumer, "A:*"), RESPONSE_SUCCESS);
+    sim_run_for(flow->sim, PERIOD_MS + 1000);
+    for (int i = 0; i < 10; i++)
+        classes_send(flow, "A", 0, "x");
+    sim_run_for(flow->sim, PERIOD_MS);
+    struct traffic_sample sample =
+        last_sample(flow, NULL, REQUEST_GET_GROUP_HISTORY, "consumerGroup=G");
+    expect_rate(sample.in_tps, 1);
+    EXPECT_EQ(sample.lag, SUMMARY_UNKNOWN);
+    consumer_leave(&consumer);
+    flow_stop(flow);
+}
+
+TEST(summary, the_traffic_of_a_user_has_the_topics_that_it_consumes_and_the_groups_that_it_may_get)
+{
+    const char *own = "history=true&skylarkVisibleOnly=true";
+    struct flow *flow = access_start(NULL);
+    struct traffic traffic;
+    access_add_entry(flow, "reader", "Allow", "Group:H", "Get");
+    sim_run_for(flow->sim, PERIOD_MS + 1000);
+    for (int i = 0; i < 30; i++)
+        access_send(flow, "root", i < 20 ? "mine" : "theirs", "");
+    operator_do(flow, "root", REQUEST_PULL_MESSAGE, PULL_FIELDS "consumerGroup=H&topic=mine", NULL);
+    operator_do(flow, "root", REQUEST_PULL_MESSAGE, PULL_FIELDS "consumerGroup=G&topic=mine", NULL);
+    sim_run_for(flow->sim, PERIOD_MS);
+    struct traffic_sample sample = last_sample(flow, "reader", REQUEST_GET_TRAFFIC, own);
+    expect_rate(sample.in_tps, 2);
+    expect_rate(sample.out_tps, 0.8);
+    operator_read(flow, "reader", REQUEST_GET_TRAFFIC, own, &traffic_bean, &traffic);
+    expect_between(traffic.now.in_tps, 1.6, 2);
+    expect_between(traffic.now.out_tps, 0.6, 0.8);
     flow_stop(flow);
 }

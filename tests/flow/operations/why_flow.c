@@ -1,8 +1,11 @@
 /* Explanations: one sentence, and the facts that the broker decides from. */
-#include "flow/consuming/pop_kit.h"
+#include "flow/consuming/classes_kit.h"
+#include "flow/operations/operator_kit.h"
 #include "flow/operations/why_kit.h"
 
+#include "base/text.h"
 #include "codec/body/body_stats.h"
+#include "codec/body/body_story.h"
 #include "codec/body/body_why.h"
 
 #include <stdio.h>
@@ -104,7 +107,7 @@ TEST(why, a_queue_whose_consumer_is_slow_gone_or_done_is_explained)
     EXPECT_EQ(pull(f, 3), RESPONSE_NO_PERMISSION);
     set_group(f, "true");
     sim_run_for(f->sim, 2000);
-    queue(f, "T", 0, "of queue 0 of T, by client-1 2 s ago, was refused with code 16");
+    queue(f, "T", 0, "of queue 0 of T, by client-1 2 s ago, was refused with code 16: subscription group no permission");
     flow_stop(f);
 }
 
@@ -446,5 +449,308 @@ TEST(why, a_broker_says_that_it_reaches_no_name_server)
     set_key(f, "namesrvAddr=127.0.0.1:9");
     sim_run_for(f->sim, 10000);
     send(f, "T", "cannot register with any name server");
+    flow_stop(f);
+}
+
+TEST(why, an_unknown_group_is_named_with_a_group_that_is_a_few_edits_away)
+{
+    static const char *const groups[] = {"order-c", "order-a", "order-e", "order-b", "order-d", "billing-service"};
+    static const char *const cases[][2] = {
+        {"order-x", "The nearest group is order-a."},
+        {"orderxx", "is not known to this broker. Check"},
+        {"billing-servixx", "The nearest group is billing-service."},
+        {"billing-servxxx", "is not known to this broker. Check"},
+    };
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) operator_commit(f, groups[i], "T", 0, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        ask(f, REQUEST_WHY_GROUP, &why_group_kind, &(struct why_group_header){.consumer_group = slice_text(cases[i][0])}, cases[i][1]);
+    flow_stop(f);
+}
+
+TEST(why, an_answer_lists_50_causes_and_counts_the_rest)
+{
+    struct flow *f = flow_start(NULL);
+    for (int i = 0; i < 52; i++) {
+        char topic[16];
+        snprintf(topic, sizeof topic, "T%d", i);
+        flow_make_topic(f, topic, 1);
+        operator_commit(f, "G", topic, 0, 5);
+    }
+    struct why w = group(f, "the consumer offset 5 is past the end");
+    EXPECT_EQ(w.causes.count, 50);
+    EXPECT_TEXT(why_fact(&w, "causesLeftOut"), "3"); /* Two topics, and that the group is offline. */
+    flow_stop(f);
+}
+
+TEST(why, a_long_tag_is_cut_between_two_characters)
+{
+    enum { WHOLE_BYTES = 199 };
+    char properties[256];
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    snprintf(properties, sizeof properties, "UNIQ_KEY=U;TAGS=%0*d\xc3\xa9", WHOLE_BYTES, 0);
+    flow_send(f, "T", 0, properties, "x");
+    flow_subscribe(f, f->caller, "c1", "G", "T", "A", 1);
+    commit(f, 1);
+    sim_run_for(f->sim, 1000);
+    struct why w = message(f, "G", "U", "does not match the group's filter");
+    EXPECT_EQ(why_fact(&w, "tags").n, WHOLE_BYTES);
+    flow_stop(f);
+}
+
+TEST(why, a_mistake_in_a_filter_is_blamed_only_for_messages_that_it_skips)
+{
+    static const char *const cases[][2] = {
+        {"price >", "the group's SQL92 filter is invalid"},
+        {"price > 10 price", "does not match the group's filter: "},
+        {"price > 1 price", "group G is past the message"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct flow *f = flow_start(NULL);
+        flow_make_topic(f, "T", 1);
+        flow_send(f, "T", 0, "price=5;UNIQ_KEY=U", "x");
+        subscribe_by_sql(f, cases[i][0]);
+        commit(f, 1);
+        sim_run_for(f->sim, 1000);
+        struct why w = message(f, "G", "U", cases[i][1]);
+        EXPECT(why_fact(&w, "filterMistake").n);
+        flow_stop(f);
+    }
+}
+
+TEST(why, a_pull_consumer_needs_no_subscription_for_the_queue_that_it_pulls)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    flow_send(f, "T", 0, "", "x");
+    operator_do(f, NULL, REQUEST_HEART_BEAT, "",
+                "{'clientID':'c1','consumerDataSet':[{'groupName':'G','consumeType':'CONSUME_ACTIVELY','messageModel':'CLUSTERING'}]}");
+    queue(f, "T", 0, "no consumer of group G subscribes to topic T");
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 1);
+    queue(f, "T", 0, "messages 0 to 0 were delivered to c1");
+    flow_stop(f);
+}
+
+TEST(why, a_retry_says_where_its_delay_comes_from)
+{
+    static const struct {
+        const char *setting;
+        int32_t asked_level;
+        const char *text;
+    } cases[] = {
+        {NULL, 0, "Its delay is 10 s, level 3 of messageDelayLevel: each retry takes the next level"},
+        {NULL, 5, "Its delay is 60 s, level 5 of messageDelayLevel: not this retry's usual level"},
+        {"retryDelayLevel=4", 0, "Its delay is 30 s, level 4 of messageDelayLevel: retryDelayLevel sets it"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct flow *f = flow_start((const char *[]){cases[i].setting, NULL});
+        flow_make_topic(f, "T", 1);
+        flow_send(f, "T", 0, "UNIQ_KEY=A", "x");
+        struct send_back_header h = {.group = SLICE("G"), .offset = 0, .delay_level = cases[i].asked_level};
+        EXPECT_EQ(flow_code(f, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &h, NULL, NULL), RESPONSE_SUCCESS);
+        sim_run_for(f->sim, 1000);
+        message(f, "G", "A", cases[i].text);
+        flow_stop(f);
+    }
+}
+
+TEST(why, only_the_waiting_copy_of_a_delayed_message_has_a_due_time)
+{
+    static const char *const delays[] = {"UNIQ_KEY=A;TIMER_DELAY_SEC=10", "UNIQ_KEY=A;DELAY=3"};
+    for (size_t i = 0; i < sizeof delays / sizeof *delays; i++) {
+        struct flow *f = flow_start(NULL);
+        struct story_facts story;
+        flow_make_topic(f, "T", 1);
+        flow_send(f, "T", 0, delays[i], "x");
+        sim_run_for(f->sim, 13000);
+        struct why w = message(f, NULL, "A", "is stored at offset 0 of queue 0 of T");
+        operator_read(f, NULL, REQUEST_GET_MESSAGE_STORY, "topic=T&uniqKey=A", &story_facts_bean, &story);
+        EXPECT(w.copies.count == 2 && story.copies.count == 2);
+        /* The wheel rounds a time to its ticks of one second. */
+        assert_in_range(w.copies.items[0].due_ms - w.copies.items[0].store_ms, 8000, 11000);
+        assert_in_range(story.copies.items[0].due_ms - w.copies.items[0].store_ms, 8000, 11000);
+        EXPECT(!w.copies.items[1].due_ms && !story.copies.items[1].due_ms);
+        flow_stop(f);
+    }
+}
+
+TEST(why, a_delayed_message_of_a_deleted_topic_will_be_dropped)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    flow_send(f, "T", 0, "UNIQ_KEY=A;DELAY=5", "x");
+    sim_run_for(f->sim, 1000);
+    operator_do(f, NULL, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T", NULL);
+    flow_make_topic(f, "T", 1);
+    message(f, NULL, "A", "because its topic was deleted after it was sent");
+    flow_stop(f);
+}
+
+TEST(why, a_dropped_duplicate_is_the_answer_only_if_its_id_is_not_stored)
+{
+    static const char *const sends[] = {"UNIQ_KEY=A;DEDUP_ID=one", "UNIQ_KEY=B;DEDUP_ID=two", "UNIQ_KEY=B;DEDUP_ID=one", "UNIQ_KEY=C;DEDUP_ID=one"};
+    struct flow *f = flow_start(NULL);
+    flow_make_topic_with(f, "T", 1, "+dedup.window=60");
+    for (size_t i = 0; i < sizeof sends / sizeof *sends; i++) EXPECT_EQ(flow_send(f, "T", 0, sends[i], "x").code, 0);
+    sim_run_for(f->sim, 1000);
+    struct why w = message(f, NULL, "B", "the message is stored at offset 1");
+    EXPECT_TEXT(why_fact(&w, "duplicateOf"), "A");
+    message(f, NULL, "C", "dropped it as a duplicate");
+    flow_stop(f);
+}
+
+TEST(why, the_newest_repeated_send_is_the_example)
+{
+    static const char *const sends[] = {"UNIQ_KEY=A", "UNIQ_KEY=A", "UNIQ_KEY=C", "UNIQ_KEY=C", "UNIQ_KEY=B", "UNIQ_KEY=B"};
+    struct flow *f = flow_start(NULL);
+    f->stays_warm = true;
+    flow_make_topic(f, "T", 1);
+    for (size_t i = 0; i < sizeof sends / sizeof *sends; i++) flow_send(f, "T", 0, sends[i], "x");
+    send(f, "T", "3 of 6 messages read repeat another's id and body, such as B from");
+    sim_run_for(f->sim, 1000);
+    message(f, NULL, "C", "The topic has 2 messages with this id or key");
+    flow_stop(f);
+}
+
+TEST(why, an_order_key_may_move_twice_after_its_topic_was_resized)
+{
+    struct flow *f = flow_start(NULL);
+    f->stays_warm = true;
+    flow_make_topic(f, "T", 4);
+    flow_make_topic(f, "T", 6);
+    /* By id, the messages of each queue are next to each other; by their arrival they alternate. */
+    static const char *const sends[] = {"__SHARDINGKEY=k;UNIQ_KEY=A", "__SHARDINGKEY=k;UNIQ_KEY=D", "__SHARDINGKEY=k;UNIQ_KEY=B",
+                                        "__SHARDINGKEY=k;UNIQ_KEY=E", "__SHARDINGKEY=k;UNIQ_KEY=C"};
+    for (int i = 0; i < 3; i++) flow_send(f, "T", i % 2, sends[i], "x");
+    send(f, "T", "a valid message would be accepted, messages are arriving");
+    for (int i = 3; i < 5; i++) flow_send(f, "T", i % 2, sends[i], "x");
+    send(f, "T", "key k of topic T is in 2 queues");
+    flow_stop(f);
+}
+
+TEST(why, one_value_of_keys_in_several_queues_is_only_a_notice)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 2);
+    flow_send(f, "T", 0, "UNIQ_KEY=A;KEYS=k", "x");
+    flow_send(f, "T", 1, "UNIQ_KEY=B;KEYS=k", "x");
+    sim_run_for(f->sim, 1000);
+    struct why w = message(f, NULL, "k", "The topic has 2 messages with this id or key");
+    EXPECT_EQ(w.causes.count, 1);
+    EXPECT_TEXT(w.causes.items[0].name, "key_in_several_queues");
+    EXPECT(!w.causes.items[0].warning);
+    flow_stop(f);
+}
+
+TEST(why, of_several_rejected_sends_the_last_is_shown)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    EXPECT(flow_send(f, "T", 99, "", "x").code);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(flow_send(f, "T", 0, "TIMER_DELAY_SEC=999999999", "x").code, RESPONSE_MESSAGE_ILLEGAL);
+    sim_run_for(f->sim, 2000);
+    struct why w = send(f, "T", "The last rejected send, 2 s ago");
+    EXPECT_TEXT(why_fact(&w, "lastRefusalCode"), "13");
+    flow_stop(f);
+}
+
+/* --- several subscriptions, in the topics of classes_kit.h --- */
+
+static struct why message_of_a(struct flow *f, const char *key, const char *text)
+{
+    struct why_message_header h = {.topic = SLICE("A"), .unique_key = slice_text(key), .consumer_group = SLICE("G")};
+    sim_run_for(f->sim, 1000);
+    return ask(f, REQUEST_WHY_MESSAGE, &why_message_kind, &h, text);
+}
+
+static void expect_finding(struct flow *f, const char *text)
+{
+    struct why w = group(f, "");
+    struct buf all = BUF_EMPTY;
+    for (size_t i = 0; i < w.causes.count; i++) buf_printf(&all, "%.*s\n", SLICE_ARG(w.causes.items[i].finding));
+    why_expect_text(buf_slice(&all), text);
+    buf_done(&all);
+}
+
+TEST(why, a_message_is_explained_for_the_class_that_has_not_consumed_it)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer done = consumer_join(f, "done", "A:x"), behind = consumer_join(f, "behind", "A:x||y");
+    consumer_poll(&done);
+    consumer_poll(&behind);
+    classes_send(f, "A", 0, "x1");
+    consumer_poll(&done);
+    struct why w = message_of_a(f, "x1", "has not reached the message");
+    EXPECT(slice_eq(why_fact(&w, "classId"), classes_of(f).classes.items[1].id));
+    classes_send(f, "A", 0, "x2");
+    w = group(f, "");
+    EXPECT_TEXT(why_fact(&w, "lag"), "2"); /* Only the slowest class counts. */
+    consumer_leave(&behind);
+    expect_finding(f, "has a lag of 2; it is dropped in 4319 min");
+    consumer_leave(&done);
+    flow_stop(f);
+}
+
+TEST(why, a_class_may_have_skipped_what_was_stored_before_it_existed)
+{
+    struct flow *f = classes_flow_start(NULL);
+    classes_send(f, "A", 0, "x1");
+    classes_send(f, "A", 0, "y1");
+    sim_run_for(f->sim, 1000);
+    struct class_consumer older = consumer_join(f, "older", "A:x");
+    consumer_poll(&older);
+    sim_run_for(f->sim, 5000);
+    struct class_consumer newer = consumer_join(f, "newer", "A:y");
+    consumer_poll(&newer);
+    message_of_a(f, "y1", "which was stored before its subscription class existed");
+    message_of_a(f, "x1", "is past the message at offset 0 of queue 0 of A: its consumer offset is 2");
+    consumer_leave(&older);
+    consumer_leave(&newer);
+    flow_stop(f);
+}
+
+TEST(why, a_copy_for_an_heir_names_the_class_that_it_was_meant_for)
+{
+    struct flow *f = classes_flow_start(NULL);
+    operator_do(f, NULL, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, "", "{'groupName':'G','attributes':{'+" HEIR_ATTRIBUTE "':'oldest'}}");
+    struct class_consumer heir = consumer_join(f, "heir", "A:x"), gone = consumer_join(f, "gone", "A:y");
+    consumer_poll(&heir);
+    consumer_poll(&gone);
+    consumer_leave(&gone);
+    classes_send(f, "A", 0, "y1");
+    sim_run_for(f->sim, CLASS_GONE_MS);
+    consumer_poll(&heir);
+    message_of_a(f, "y1", "This copy is for the heir of subscription class ");
+    consumer_leave(&heir);
+    flow_stop(f);
+}
+
+TEST(why, different_subscriptions_are_named_with_the_number_of_their_topics)
+{
+    struct flow *f = classes_flow_start("subscriptionConsistency=share");
+    flow_make_topic(f, "C", 1);
+    struct class_consumer one = consumer_join(f, "one", "A:x B:*"), two = consumer_join(f, "two", "A:y B:* C:*");
+    expect_finding(f, "\"x\" of topic A and 1 more topic (1 connected) and \"y\" of topic A and 2 more topics (1 connected)");
+    consumer_leave(&one);
+    consumer_leave(&two);
+    flow_stop(f);
+}
+
+TEST(why, messages_that_inconsistent_subscriptions_have_skipped_are_counted)
+{
+    struct flow *f = classes_flow_start("subscriptionConsistency=warn");
+    struct class_consumer one = consumer_join(f, "one", "A:x"), two = consumer_join(f, "two", "A:y");
+    for (int skipped = 1; skipped <= 2; skipped++) {
+        classes_send(f, "A", 0, "y");
+        classes_send(f, "A", 1, "x");
+        consumer_poll(skipped == 1 ? &one : &two);
+        consumer_poll(&one);
+        expect_finding(f, skipped == 1 ? "1 message while" : " messages while");
+    }
+    consumer_leave(&one);
+    consumer_leave(&two);
     flow_stop(f);
 }
