@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "codec/stored/record.h"
 #include "os/random.h"
+#include "store/compaction/compaction_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -898,6 +899,150 @@ TEST(compaction, old_files_that_the_original_had_renamed_come_back_where_no_new_
     EXPECT_EQ(count_messages(f), 26);
     EXPECT(!is_there(f, LOG_FOLDER "/damaged"));
     store_fixture_free(f);
+}
+
+static bool has_said(const struct store_fixture *f, const char *text)
+{
+    return f->said.n && memmem(f->said.p, f->said.n, text, strlen(text));
+}
+
+static void resize(struct store_fixture *f, const char *path, int64_t bytes)
+{
+    struct file *file;
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_WRITE, &file));
+    EXPECT_OK(file_set_size(file, bytes));
+    file_close(file);
+}
+
+TEST(compaction, a_log_file_is_a_multiple_of_an_entry_file_rounded_as_in_rocketmq)
+{
+    static const int64_t rows[][2] = {{1, 2300}, {2300, 2760}, {2301, 2300}, {2529, 2300}, {2530, 2760}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct compaction_options options = {.entry_file_bytes = 470, .log_file_bytes = rows[i][0]};
+        EXPECT_EQ(compaction_sizes_of(&options).entry_bytes, 460);
+        EXPECT_EQ(compaction_sizes_of(&options).log_bytes, rows[i][1]);
+    }
+}
+
+TEST(compaction, a_clean_restart_rebuilds_no_entries_and_repeats_no_round)
+{
+    for (int files = 0; files < 3; files++) {
+        struct store_fixture *f = begin(1);
+        fill(f, files * ENTRIES + 2);
+        compact(f);
+        store_fixture_listen(f);
+        restart(f);
+        compact(f);
+        EXPECT(!has_said(f, "store.compact"));
+        EXPECT_EQ(count_messages(f), files * ENTRIES + 2);
+        store_fixture_free(f);
+    }
+}
+
+TEST(compaction, a_full_file_ends_with_a_blank_and_is_read_as_one_slice)
+{
+    struct store_fixture *f = begin(1);
+    fill(f, ENTRIES + 1);
+    pass(f, 3000);
+    struct read_request r = {.topic = SLICE(TOPIC), .max_messages = ENTRIES, .max_bytes = 1 << 20, .max_scan = 1000};
+    struct read_result got;
+    struct message m;
+    store_read(f->store, &r, &got);
+    EXPECT_EQ(got.messages, ENTRIES);
+    EXPECT_EQ(got.slices, 1);
+    EXPECT_EQ(record_read(slice_skip(sim_fs_peek(f->disk, LOG_FOLDER "/00000000000000000000"), got.bytes), &m), RECORD_BLANK);
+    read_result_release(&got);
+    store_fixture_free(f);
+}
+
+TEST(compaction, entries_are_rebuilt_past_a_corrupt_record)
+{
+    struct store_fixture *f = compacted(16);
+    store_fixture_close(f);
+    sim_fs_flip(f->disk, LOG_FOLDER "/00000000000000002300", 4, 1);   /* the magic number of its first record */
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), ENTRY_FOLDER "/00000000000000002300"));
+    start(f);
+    expect_all(f, "2:a2 17:b17 27:c27");
+    EXPECT_EQ(count_messages(f), 25);
+    store_fixture_free(f);
+}
+
+TEST(compaction, a_file_of_the_wrong_size_costs_no_other_file)
+{
+    struct store_fixture *f = compacted(18);
+    store_fixture_close(f);
+    resize(f, LOG_FOLDER "/00000000000000000000", 2 * 2300);
+    start(f);
+    EXPECT(is_there(f, LOG_FOLDER "/damaged/00000000000000000000"));
+    expect_from(f, 11, "17:b17 27:c27");
+
+    /* It need not have entries. */
+    store_fixture_close(f);
+    resize(f, LOG_FOLDER "/00000000000000002300", 1000);
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), ENTRY_FOLDER "/00000000000000002300"));
+    start(f);
+    expect_from(f, 18, "27:c27");
+    store_fixture_free(f);
+}
+
+TEST(compaction, a_cut_moves_the_position_of_the_last_round_back_only_if_it_lies_beyond)
+{
+    struct store_fixture *f = compacted(18);
+    struct compaction_log *log;
+    store_fixture_close(f);
+    EXPECT_OK(compaction_log_open(sim_fs_disk(f->disk), "/store/compaction", SLICE(TOPIC), 0,
+                                  compaction_sizes_of(&f->options.compaction), 17, &log));
+    EXPECT_OK(compaction_log_cut(log, 22));
+    EXPECT_EQ(log->position, 17);
+    EXPECT_OK(compaction_log_cut(log, 14));
+    EXPECT_EQ(log->position, 13);
+    compaction_log_free(log);
+    store_fixture_free(f);
+}
+
+#define READY LOG_FOLDER "/compacting/ready"
+
+/* Returns a store whose round has written its new files and its mark, and cannot rename them. */
+static struct store_fixture *fail_in_swap(void)
+{
+    for (uint64_t nth = 1;; nth++) {
+        struct store_fixture *f = begin(1);
+        send(f, "a", "a0");
+        send(f, "a", "a1");
+        fill(f, 2 * ENTRIES);
+        pass(f, 6000);
+        sim_fs_fail(f->disk, SIM_NAME, nth, true, ERR_IO);
+        pass(f, ROUND_MS);
+        if (sim_fs_peek(f->disk, READY).n) return f;
+        sim_fs_heal(f->disk);
+        store_fixture_free(f);
+        EXPECT(nth < 30);
+    }
+}
+
+TEST(compaction, a_swap_that_fails_is_tried_again_within_seconds)
+{
+    struct store_fixture *f = fail_in_swap();
+    sim_fs_heal(f->disk);
+    pass(f, 6000);
+    EXPECT_EQ(rounds(f), 1);
+    expect_all(f, "1:a1");
+    store_fixture_free(f);
+}
+
+TEST(compaction, a_start_completes_an_interrupted_swap_unless_its_files_are_corrupt)
+{
+    static const char *const corrupt[] = {NULL, READY, ENTRY_FOLDER "/compacting/00000000000000000000"};
+    for (size_t i = 0; i < sizeof corrupt / sizeof *corrupt; i++) {
+        struct store_fixture *f = fail_in_swap();
+        store_fixture_kill(f);
+        if (corrupt[i]) sim_fs_flip(f->disk, corrupt[i], 30, 1);
+        start(f);
+        expect_all(f, corrupt[i] ? "0:a0 1:a1" : "1:a1");
+        EXPECT_EQ(count_messages(f), 2 * ENTRIES + (corrupt[i] ? 2 : 1));
+        EXPECT(!is_there(f, READY));
+        store_fixture_free(f);
+    }
 }
 
 TEST(compaction, a_record_that_is_on_its_way_outlives_the_file_it_lay_in)
