@@ -72,3 +72,29 @@ TEST(mqtt_admission, a_subscription_and_a_publish_wait_for_one_sync)
     }
     site_free(site);
 }
+
+TEST(mqtt_admission, the_reason_code_says_why_a_publish_is_refused)
+{
+    static const char *const settings[] = {"maxMessageSize=20000", "cleanResourceInterval=500",
+                                           NULL};
+    static const uint8_t large[20001];
+    struct site *site = site_new(site_start_brokers(1, settings));
+    struct device *device = device_add(site, (struct device){.id = "d", .is_v5 = true});
+    device_connect(device);
+    device_begin(device, (struct mqtt_publish){SLICE("t/1"), slice_of(large, sizeof large), 1});
+    managed_settle(site->cluster);
+    EXPECT_EQ(device->reason, MQTT_PACKET_TOO_LARGE);
+
+    device_leave(device);
+    device_resume(device);
+    sim_fs_set_used(site_flow(site, A)->disk, 95);
+    sim_run_for(site->cluster->sim, 2000);
+    device_publish(device, "t/1", "x");
+    EXPECT_EQ(device->reason, MQTT_QUOTA_EXCEEDED);
+
+    sim_fs_set_used(site_flow(site, A)->disk, 10);
+    kinds_change(site->cluster, A, REQUEST_UPDATE_BROKER_CONFIG, "", "brokerPermission=4");
+    device_publish(device, "t/1", "x");
+    EXPECT_EQ(device->reason, MQTT_NOT_AUTHORIZED);
+    site_free(site);
+}

@@ -81,6 +81,8 @@ TEST(mqtt_explain, knows_that_p2p_needs_no_subscription)
     expect_cause(&facts, "no_subscription", "no subscriptions");
     facts.has_p2p = true;
     expect_cause(&facts, "none", "nothing holds");
+    facts.topic = SLICE("/a/p2p/c");
+    expect_cause(&facts, "none", "nothing holds");
     facts.topic = SLICE("a/p2p/d");
     expect_cause(&facts, "no_subscription", "no subscriptions");
 }
