@@ -935,6 +935,8 @@ TEST(compaction, a_clean_restart_rebuilds_no_entries_and_repeats_no_round)
         compact(f);
         EXPECT(!has_said(f, "store.compact"));
         EXPECT_EQ(count_messages(f), files * ENTRIES + 2);
+        store_fixture_close(f);
+        EXPECT_EQ(sim_fs_mapped(f->disk), 0);
         store_fixture_free(f);
     }
 }

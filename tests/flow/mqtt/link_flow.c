@@ -1,6 +1,8 @@
 /* The broker's end of a link, with the test as the gateway: credit, windows and rejections. */
 #include "flow/flow.h"
 
+#include "broker/feature_table.h"
+#include "broker/state.h"
 #include "codec/mqtt/link/link.h"
 #include "codec/mqtt/packet.h"
 
@@ -179,5 +181,19 @@ TEST(mqtt_link, a_rejection_closes_one_connection_and_one_without_a_reason_ends_
     mqtt_link_put_value(&link->writer, MQTT_LINK_REJECT, 1, 0x100 | MQTT_PACKET_TOO_LARGE);
     exchange(link);
     EXPECT(link->has_ended);
+    finish(link);
+}
+
+TEST(mqtt_link, the_check_of_the_invariants_visits_each_connection)
+{
+    struct link *link = start(0);
+    struct broker *b = link->flow->broker;
+    broker_check_invariants(b);
+    size_t before = b->features->checked_rows;
+    open_subscriber(link, 0);
+    open_subscriber(link, 1);
+    exchange(link);
+    broker_check_invariants(b);
+    EXPECT(b->features->checked_rows >= before + 2);
     finish(link);
 }

@@ -293,6 +293,46 @@ TEST(mqtt_move, a_target_that_stays_down_is_replaced_and_publishes_pass_the_fenc
     expect_state_and_free(site);
 }
 
+TEST(mqtt_move, targets_that_are_down_are_tried_in_turn_for_longer_each_time)
+{
+    static const struct {
+        int64_t after_ms;
+        const char *error;
+    } checks[] = {
+        {8000, "failed: broker-b"}, {16000, "failed: broker-c"}, {16000, "failed: broker-b"}};
+    struct site *site = site_new(start_cluster(3, 1, NULL));
+    struct managed *m = site->cluster;
+    device_new(site, "reader", "t/p");
+    site_drain_until(site, CHECKPOINT);
+    managed_kill(m, B);
+    managed_kill(m, C);
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+        sim_run_for(m->sim, checks[i].after_ms);
+        site_blocker(site, A, "mqtt_session_broker");
+        EXPECT(strstr(m->body, checks[i].error));
+    }
+    site_free(site);
+}
+
+TEST(mqtt_move, clients_stay_while_a_publish_waits_in_the_outbox)
+{
+    struct site *site = site_new(start_cluster(3, 1, NULL));
+    struct managed *m = site->cluster;
+    flow_make_topic(managed_flow(m, C), "far", 1);
+    struct device *writer = device_new(site, "writer", NULL);
+    device_send(writer, (struct mqtt_publish){SLICE("far/1"), SLICE("first"), 1, .retain = true});
+    site_drain_until(site, MESSAGES);
+    cut_link(m, A, B, 800);
+    cut_link(m, A, C, 2500);
+    device_publish(writer, "far/1", "waiting");
+    sim_run_for(m->sim, 1500);
+    site_blocker(site, A, "mqtt_session_broker");
+    EXPECT(strstr(m->body, "the outbox is behind") && writer->is_accepted);
+    switch_off(site, A);
+    EXPECT_EQ(flow_pull(managed_flow(m, C), "far", 0, 0, "*").count, 2);
+    site_free(site);
+}
+
 /* --- blockers --- */
 
 TEST(mqtt_move, a_dry_run_without_etcd_counts_what_would_be_lost)
