@@ -166,7 +166,9 @@ flow_program(pair_flow_test
   SOURCES consuming/classes_kit.c operations/live_keys_flow.c store/cleaning_hold_flow.c replication/failover_kit.c
     replication/pair_flow.c replication/pair_kit.c security/secure_cluster_flow.c security/signed_caller.c replication/takeover_flow.c
     store/retention_flow.c
-  USES flow_kit namesrv)
+    cluster/name_servers_flow.c operations/ports_flow.c operations/walk_flow.c store/table_journal_flow.c
+    operations/dispatch_flow.c operations/table_growth_flow.c replication/old_slaves_flow.c storage/tier_kit.c store/write_gate_flow.c
+  USES flow_kit namesrv fake_object_store)
 
 flow_program(transaction_model
   SOURCES sending/transaction_model.c

@@ -21,6 +21,7 @@ struct names {
     size_t topics;                  /* of the last registration */
     int64_t counter;                /* of its data version */
     int32_t perm;                   /* of the topic T */
+    size_t attributes;              /* of that topic */
     bool joins_parts, refuses;
     size_t mappings;                /* of the last registration */
     struct data_version version;
@@ -44,8 +45,11 @@ static void remember(struct names *n, const struct call *call)
     n->version_changes += !data_version_eq(&n->version, body.table.version);
     n->version = *body.table.version;
     n->counter = body.table.version->counter;
-    for (size_t i = 0; i < n->topics; i++)
-        if (slice_eq(body.table.topics.items[i].name, SLICE("T"))) n->perm = body.table.topics.items[i].perm;
+    for (size_t i = 0; i < n->topics; i++) {
+        if (!slice_eq(body.table.topics.items[i].name, SLICE("T"))) continue;
+        n->perm = body.table.topics.items[i].perm;
+        n->attributes = body.table.topics.items[i].attributes.count;
+    }
     arena_done(&arena);
 }
 
@@ -220,6 +224,35 @@ TEST(registration, a_broker_that_said_goodbye_does_not_come_back)
     flow_stop(f);
 }
 
+TEST(registration, a_stop_does_not_wait_for_a_name_server_that_never_had_the_broker)
+{
+    struct names n;
+    struct flow *f = start_with_one(&n, NULL);
+    struct stopping s = {.flow = f};
+    sim_call(f->loop, stop, &s);
+    sim_run_for(f->sim, 500);
+    EXPECT(s.done);
+    EXPECT_EQ(n.goodbyes, 0);
+    rpc_listener_close(n.listener);
+    flow_stop(f);
+}
+
+TEST(registration, a_change_that_one_name_server_has_waits_only_briefly_for_the_other)
+{
+    struct names first, second;
+    struct flow *f = start_with_one(&first, "");
+    names_start(f, &second, "10.0.0.4", "");
+    set_key(f, "namesrvAddr=10.0.0.3:9876;10.0.0.4:9876");
+    second.answer = NULL;
+    int64_t begun_ms = sim_now_ms(f->sim);
+    flow_make_topic_with(f, "T", 1, "+message.type=FIFO");
+    assert_in_range(sim_now_ms(f->sim) - begun_ms, 1000, 2000);   /* Without an answer it waits 3 s. */
+    EXPECT(first.attributes > 0);
+    rpc_listener_close(first.listener);
+    rpc_listener_close(second.listener);
+    flow_stop(f);
+}
+
 TEST(registration, with_single_topic_register_every_registration_lists_all_topics)
 {
     struct names n;
@@ -325,7 +358,8 @@ TEST(registration, a_change_of_a_large_table_has_the_mapping_that_keeps_other_ro
 {
     struct names n;
     struct flow *f = start_large(&n);
-    flow_make_topic(f, "T", 1);
+    flow_make_topic_with(f, "T", 1, "+message.type=DELAY");
+    EXPECT_EQ(n.attributes, 0);   /* No name server needs this one. */
     EXPECT_EQ(n.mappings, 1);
     EXPECT_EQ(n.perm, 6);
     rpc_listener_close(n.listener);

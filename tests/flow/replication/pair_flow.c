@@ -2,8 +2,13 @@
 #include "flow/replication/pair_kit.h"
 
 #include "broker/feature.h"
+#include "broker/group_settings.h"
+#include "broker/master_slave/change_format.h"
+#include "broker/master_slave/master_client.h"
 #include "codec/body/table_pages.h"
 #include "flow/scripted_replies.h"
+#include "flow/security/signed_caller.h"
+#include "timer/timer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -787,5 +792,410 @@ TEST(pair, a_copy_whose_records_the_master_has_lost_does_not_hold_up_later_ones)
     pair_start(w, 0, "");
     sim_run_for(w->sim, 3 * PAIR_SETTLE_MS);
     EXPECT(pair_is_ready(&w->nodes[1]));
+    pair_free(w);
+}
+
+/* --- what master and slave report --- */
+
+static bool problem_has(struct flow *f, const char *text)
+{
+    struct slice problem = pair_status(f).problem;
+    return problem.n && memmem(problem.p, problem.n, text, strlen(text));
+}
+
+TEST(pair, a_master_has_slaves_if_its_keys_ask_for_them_and_runs_without_its_port)
+{
+    static const char *const keys[] = {"", "totalReplicas=2",
+                                       "brokerRole=SYNC_MASTER\nhaListenPort=10911"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        struct pair_world *w = pair_new();
+        struct flow *master = pair_start(w, 0, keys[i]);
+        EXPECT_EQ(pair_status(master).mode, i ? REPLICATION_CLASSIC : REPLICATION_NONE);
+        EXPECT_EQ(pair_status(master).problem.n > 0, i == 2);
+        pair_free(w);
+    }
+}
+
+TEST(pair, each_request_that_only_slaves_make_has_the_master_look_for_them)
+{
+    static const int32_t codes[] = {REQUEST_GET_ALL_DELAY_OFFSET, REQUEST_GET_TIMER_CHECK_POINT,
+                                    REQUEST_EXCHANGE_BROKER_HA_INFO};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        struct pair_world *w = pair_new();
+        struct flow *master = pair_start(w, 0, "");
+        sim_partition(w->sim, master->advertised, w->nodes[1].advertised, 60000);
+        pair_start(w, 1, AS_SLAVE);
+        sim_run_for(w->sim, 1000);
+        code_of(master, REQUEST_GET_BROKER_CONFIG);
+        sim_run_for(w->sim, 1000);
+        EXPECT_EQ(pair_status(master).mode, REPLICATION_NONE);
+        code_of(master, codes[i]);
+        sim_run_for(w->sim, 1000);
+        EXPECT_EQ(pair_status(master).mode, REPLICATION_CLASSIC);
+        pair_free(w);
+    }
+}
+
+TEST(pair, the_furthest_slave_confirms_a_send_and_the_status_shows_how_far)
+{
+    struct pair_world *w = start_pair(AS_SYNC_MASTER, AS_SLAVE "haSyncMetadataInterval=60000");
+    struct flow *master = &w->nodes[0], *second = pair_start(w, 2, SECOND_SLAVE);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    sim_isolate(w->sim, second->advertised, 60000);
+    EXPECT_EQ(send_code(master, "one"), RESPONSE_SUCCESS);
+    int64_t confirmed = pair_status(master).max_offset;
+    EXPECT_EQ(pair_status(&w->nodes[1]).leader_offset, confirmed);
+    pair_stop(&w->nodes[1]);
+    EXPECT_EQ(send_code(master, "two"), RESPONSE_FLUSH_SLAVE_TIMEOUT);
+    EXPECT_EQ(pair_status(master).confirm_offset, confirmed);
+    EXPECT_EQ(pair_status(master).totals.unconfirmed_sends, 1);
+    pair_free(w);
+}
+
+TEST(pair, a_refused_host_is_reported_for_a_while_and_only_if_a_slave_is_missing)
+{
+    struct pair_world *w = start_pair(AS_SYNC_MASTER, AS_SLAVE);
+    struct flow *master = &w->nodes[0];
+    caller_close(report_from(w, "10.0.0.66", 0));
+    EXPECT_EQ(pair_status(master).findings.count, 0);
+    pair_stop(&w->nodes[1]);
+    size_t findings = pair_status(master).findings.count;
+    sim_run_for(w->sim, 30000);
+    EXPECT_EQ(pair_status(master).findings.count + 1, findings);
+    pair_free(w);
+}
+
+TEST(pair, a_slave_logs_the_loss_of_its_master_once_and_nothing_at_a_normal_start)
+{
+    struct pair_world *w = pair_new();
+    pair_listen(w);
+    pair_start(w, 1, AS_SLAVE);
+    sim_run_for(w->sim, 500);
+    pair_start(w, 0, "");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(pair_count_logged(w, "slave.copying"), 1);
+    EXPECT_EQ(pair_count_logged(w, "slave.not_copying"), 0);
+    pair_stop(&w->nodes[0]);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(pair_count_logged(w, "slave.not_copying") > 0);
+    pair_listen(w);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(pair_count_logged(w, "slave."), 0);
+    pair_free(w);
+}
+
+TEST(pair, a_slave_that_is_ahead_of_its_master_says_so_at_once_and_retries_every_ten_seconds)
+{
+    struct pair_world *w = pair_new();
+    EXPECT_EQ(send_code(pair_start(w, 1, ""), "only here"), RESPONSE_SUCCESS);
+    pair_stop(&w->nodes[1]);
+    struct flow *master = pair_start(w, 0, "");
+    sim_run_for(w->sim, 1000);
+    pair_listen(w);
+    struct flow *slave = pair_start(w, 1, AS_SLAVE);
+    sim_run_for(w->sim, 25000);
+    EXPECT_EQ(pair_count_logged(w, "slave.diverged"), 1);
+    EXPECT_EQ(pair_status(slave).totals.diverged, 3);
+    EXPECT(problem_has(slave, "after the log of the master"));
+    /* Now only the stream can find the difference. */
+    EXPECT_EQ(send_code(master, "a longer message than the slave has"), RESPONSE_SUCCESS);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(pair_status(slave).diverged && !problem_has(slave, "haAllowedHosts"));
+    pair_free(w);
+}
+
+TEST(pair, a_stopping_master_waits_for_a_slave_that_lacks_messages_and_for_no_other)
+{
+    for (int is_behind = 0; is_behind < 2; is_behind++) {
+        struct pair_world *w = start_pair("", AS_SLAVE);
+        struct flow *master = &w->nodes[0];
+        if (is_behind) sim_partition(w->sim, master->advertised, w->nodes[1].advertised, 2000);
+        EXPECT_EQ(send_code(master, "one"), RESPONSE_SUCCESS);
+        caller_pause(master->caller, true); /* A client that does not close holds nothing up. */
+        int64_t took_ms = pair_shut_down(master);
+        assert_in_range(took_ms, is_behind ? 1900 : 0, is_behind ? 2900 : 1000);
+        EXPECT_TEXT(pair_bodies(&w->nodes[1], "T"), "one");
+        pair_free(w);
+    }
+}
+
+TEST(pair, a_slave_may_be_given_the_second_address_of_its_master)
+{
+    struct pair_world *w = start_pair("brokerIP1=10.7.0.1\nbrokerIP2=10.0.0.1",
+                                      AS_SLAVE "haMasterAddress=10.0.0.1:10912");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(pair_is_ready(&w->nodes[1]));
+    pair_free(w);
+}
+
+TEST(pair, a_master_admits_a_registered_slave_that_has_made_no_request)
+{
+    struct pair_world *w = pair_new();
+    sim_partition(w->sim, w->nodes[0].advertised, w->nodes[1].advertised, 60000);
+    pair_start(w, 1, AS_SLAVE "brokerIP1=10.5.0.2");
+    sim_run_for(w->sim, 1000);
+    struct flow *master = pair_start(w, 0, AS_SYNC_MASTER);
+    sim_run_for(w->sim, 1000);
+    struct caller *slave = report_from(w, "10.5.0.2", 0);
+    EXPECT_EQ(pair_status(master).replicas.count, 1);
+    caller_close(slave);
+    pair_free(w);
+}
+
+/* --- the slave's files --- */
+
+#define CREATE_MIRROR "kind=mirror;name=m;action=create;paused=true"
+#define MIRROR                                                                                     \
+    "{\"namesrv\":\"" PAIR_NAMES_IP ":9876\",\"topics\":[\"T\"],"                                  \
+    "\"targetBrokers\":[\"broker-a\"],\"accessKey\":\"reader\",\"secretKey\":\"mirror-secret\"}"
+
+TEST(pair, a_slave_gets_the_secrets_of_mirrors_and_discards_the_order_state_of_its_time_as_master)
+{
+    static const char bridges[] = "/store/config/bridges.json",
+                      order[] = "/store/config/consumerOrderInfo.json";
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 0, ""), *slave = &w->nodes[1];
+    EXPECT_EQ(signed_code(master->caller, NULL, REQUEST_PUT_BRIDGE, CREATE_MIRROR, MIRROR), 0);
+    EXPECT_OK(fs_put_file(sim_fs_disk(slave->disk), order, SLICE("{\"table\":{}}")));
+    pair_start(w, 1, AS_SLAVE);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    struct slice original = arena_copy(&master->arena, sim_fs_peek(master->disk, bridges));
+    EXPECT(original.n && slice_eq(sim_fs_peek(slave->disk, bridges), original));
+    EXPECT(!flow_is_there(slave, order));
+    pair_free(w);
+}
+
+TEST(pair, the_log_that_a_takeover_must_search_for_deliveries_does_not_grow)
+{
+    struct pair_world *w = start_pair("", AS_SLAVE);
+    struct timer_check check;
+    EXPECT_EQ(send_code(&w->nodes[0], "one"), RESPONSE_SUCCESS);
+    sim_run_for(w->sim, 3 * PAIR_SETTLE_MS);
+    EXPECT_OK(timers_read_check("/store", sim_fs_disk(w->nodes[1].disk), &check));
+    EXPECT_EQ(check.log_offset, pair_status(&w->nodes[0]).max_offset);
+    pair_free(w);
+}
+
+/* --- settings --- */
+
+TEST(pair, only_elected_replicas_share_the_number_of_copies)
+{
+    struct broker_role role = {.kind = BROKER_LEADER};
+    EXPECT(!group_settings_shares(&(struct broker_options){0}, SLICE("inSyncReplicas")));
+    EXPECT(group_settings_shares(&(struct broker_options){.role = &role}, SLICE("inSyncReplicas")));
+}
+
+TEST(pair, a_master_sends_its_settings_only_to_a_slave_that_lacks_them)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 0, "");
+    struct change_reply reply = {0};
+    set_key(master, "fileReservedTime=168");
+    for (int has_them = 0; has_them < 2; has_them++) {
+        struct buf body = BUF_EMPTY;
+        change_request_encode(&(struct change_request){reply.next, SLICE(""), .slave_id = 1},
+                              &body);
+        struct answer *a =
+            caller_call(master->caller, REQUEST_GET_SLAVE_CHANGES, NULL, NULL, buf_slice(&body));
+        EXPECT_OK(change_reply_decode(a->frame.body, &reply));
+        EXPECT_TEXT(reply.settings, has_them ? "" : "fileReservedTime=168\n");
+        answer_free(a);
+        buf_done(&body);
+    }
+    pair_free(w);
+}
+
+/* --- how often they ask --- */
+
+static int32_t counted_code;
+static int counted_requests;
+
+static const struct frame *count_request(const struct rpc_request *request)
+{
+    counted_requests += request->code == counted_code;
+    return NULL;
+}
+
+static int count_requests(struct pair_world *w, int32_t code, int64_t ms)
+{
+    counted_code = code;
+    counted_requests = 0;
+    scripted_reply = count_request;
+    sim_run_for(w->sim, ms);
+    scripted_reply = NULL;
+    return counted_requests;
+}
+
+TEST(pair, a_slave_fetches_the_tables_early_only_if_they_have_changed)
+{
+    struct pair_world *w = start_pair("", AS_SLAVE "haSyncMetadataInterval=60000");
+    EXPECT_EQ(count_requests(w, REQUEST_GET_ALL_TOPIC_CONFIG, 5000), 0);
+    flow_make_topic(&w->nodes[0], "U", 1);
+    sim_run_for(w->sim, 500);
+    EXPECT(pair_has_topic(&w->nodes[1], "U"));
+    set_key(&w->nodes[0], "fileReservedTime=168");
+    sim_run_for(w->sim, 500);
+    EXPECT_EQ(w->nodes[1].config.store.clean_reserved_hours, 168);
+    pair_free(w);
+}
+
+TEST(pair, a_master_asks_for_its_slaves_only_while_an_uncounted_connection_could_confirm_sends)
+{
+    struct pair_world *w = start_pair("brokerRole=SYNC_MASTER\ninSyncReplicas=3", AS_SLAVE);
+    struct flow *master = &w->nodes[0];
+    EXPECT_EQ(count_requests(w, REQUEST_GET_BROKER_CLUSTER_INFO, 2000), 0);
+    struct caller *second = report_from(w, w->nodes[1].advertised, pair_status(master).max_offset);
+    assert_in_range(count_requests(w, REQUEST_GET_BROKER_CLUSTER_INFO, 2000), 9, 11);
+    set_key(master, "inSyncReplicas=2");
+    sim_run_for(w->sim, 500);
+    EXPECT_EQ(count_requests(w, REQUEST_GET_BROKER_CLUSTER_INFO, 2000), 0);
+    caller_close(second);
+    pair_free(w);
+}
+
+/* --- masters of other kinds --- */
+
+#define CHECKS_USERS INNER ROOT_USER "\nauthenticationEnabled=true\n"
+
+/* Its timers are off, and it knows no request that is newer. */
+static const struct frame *answer_as_rocketmq_4(const struct rpc_request *request)
+{
+    enum { FIRST_SKYLARK_CODE = 90000 };
+    static struct frame unknown = {.code = RESPONSE_REQUEST_CODE_NOT_SUPPORTED};
+    static struct frame failure = {.code = RESPONSE_SYSTEM_ERROR};
+    if (request->code == REQUEST_GET_TIMER_CHECK_POINT) return &failure;
+    bool is_newer = request->code >= FIRST_SKYLARK_CODE ||
+                    request->code == REQUEST_EXCHANGE_BROKER_HA_INFO ||
+                    request->code == REQUEST_GET_BROKER_HA_STATUS;
+    return is_newer ? &unknown : NULL;
+}
+
+TEST(pair, a_slave_of_rocketmq_4_becomes_ready_without_warnings)
+{
+    struct pair_world *w = pair_new();
+    scripted_reply = answer_as_rocketmq_4;
+    pair_listen(w);
+    pair_start(w, 0, CHECKS_USERS);
+    struct flow *slave = pair_start(w, 1, AS_SLAVE CHECKS_USERS);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    scripted_reply = NULL;
+    EXPECT(pair_is_ready(slave));
+    EXPECT_EQ(pair_count_logged(w, "not_copied") + pair_count_logged(w, "slave.metadata_failed"),
+              0);
+    pair_free(w);
+}
+
+TEST(pair, the_log_of_a_java_master_without_files_begins_at_zero)
+{
+    struct master_log log;
+    EXPECT_OK(master_log_decode(
+        SLICE("{\"table\":{\"commitLogMinOffset\":\"-1\",\"commitLogMaxOffset\":\"0\"}}"), &log));
+    EXPECT_EQ(log.min_offset, 0);
+    EXPECT_OK(master_log_decode(
+        SLICE("{\"table\":{\"commitLogMinOffset\":\"5\",\"commitLogMaxOffset\":\"9\"}}"), &log));
+    EXPECT_EQ(log.min_offset, 5);
+}
+
+static const struct frame *refuse_changes(const struct rpc_request *request)
+{
+    static struct frame refusal = {.code = RESPONSE_NO_PERMISSION};
+    return request->code == REQUEST_GET_SLAVE_CHANGES ? &refusal : NULL;
+}
+
+TEST(pair, offsets_that_pulls_commit_on_the_slave_reach_a_master_that_refuses_its_changes)
+{
+    static const int32_t codes[] = {REQUEST_PULL_MESSAGE, REQUEST_LITE_PULL_MESSAGE};
+    struct pair_world *w = start_consumed_pair();
+    scripted_reply = refuse_changes;
+    for (int i = 0; i < 2; i++) {
+        struct pull_header pull = {.topic = SLICE("T"),
+                                   .consumer_group = SLICE("G"),
+                                   .max_msg_nums = 1,
+                                   .sys_flag = 5,
+                                   .subscription = SLICE("*"),
+                                   .commit_offset = 3 + i};
+        EXPECT_EQ(flow_code(&w->nodes[1], codes[i], &pull_kind, &pull, NULL, NULL),
+                  RESPONSE_SUCCESS);
+        expect_offset_on_both(w, 3 + i);
+    }
+    scripted_reply = NULL;
+    pair_free(w);
+}
+
+TEST(pair, an_offset_from_the_slave_does_not_undo_a_reset_from_before_the_masters_restart)
+{
+    struct pair_world *w = start_consumed_pair();
+    struct flow *master = &w->nodes[0], *slave = &w->nodes[1];
+    sim_partition(w->sim, master->advertised, slave->advertised, 3000);
+    sim_run_for(w->sim, 1000);
+    pair_commit(slave, "T", 4);
+    EXPECT_EQ(signed_code(master->caller, NULL, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET,
+                          "group=G;topic=T;timestamp=0;isForce=true;offset=0;queueId=0", NULL),
+              RESPONSE_SUCCESS);
+    flow_pull(master, "T", 0, 0, "*");
+    sim_fs_set_time(master->disk, tasks_wall_ms(rpc_tasks(master->loop)));
+    pair_stop(master);
+    pair_start(w, 0, "");
+    pair_listen(w);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    expect_offset_on_both(w, 0);
+    EXPECT_EQ(pair_count_logged(w, "slave.offset_not_returned"), 1);
+    pair_free(w);
+}
+
+/* --- users --- */
+
+static int32_t ask_about_user(struct flow *f, int32_t code)
+{
+    return signed_code(f->caller, "root", code, "username=u", "{\"password\":\"u-secret\"}");
+}
+
+static bool knows_user(struct flow *f)
+{
+    return signed_code(f->caller, "u", REQUEST_GET_BROKER_CONFIG, "", NULL) == RESPONSE_SUCCESS;
+}
+
+TEST(pair, only_a_slave_accepts_a_repeated_user_and_its_next_round_restores_the_masters_users)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 0, CHECKS_USERS);
+    struct flow *slave = pair_start(w, 1, AS_SLAVE CHECKS_USERS "haSyncMetadataInterval=20000");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(ask_about_user(slave, REQUEST_AUTH_CREATE_USER), RESPONSE_SUCCESS);
+    EXPECT_EQ(ask_about_user(slave, REQUEST_AUTH_CREATE_USER), RESPONSE_SUCCESS);
+    EXPECT(knows_user(slave));
+    sim_run_for(w->sim, 20000);
+    EXPECT(!knows_user(slave));
+    EXPECT_EQ(ask_about_user(master, REQUEST_AUTH_CREATE_USER), RESPONSE_SUCCESS);
+    EXPECT(ask_about_user(master, REQUEST_AUTH_CREATE_USER) != RESPONSE_SUCCESS);
+    pair_free(w);
+}
+
+TEST(pair, the_log_tells_the_deletion_of_an_acl_from_its_creation)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 0, CHECKS_USERS);
+    pair_listen(w);
+    signed_add_user(master->caller, "u", "Topic:T", NULL);
+    EXPECT_EQ(pair_count_logged(w, "acl.set subject=\"User:u\""), 1);
+    EXPECT_EQ(signed_code(master->caller, "root", REQUEST_AUTH_DELETE_ACL, "subject=User:u", NULL),
+              0);
+    EXPECT_EQ(pair_count_logged(w, "acl.deleted subject=\"User:u\""), 1);
+    pair_free(w);
+}
+
+TEST(pair, the_deletion_of_a_user_names_the_mirrors_that_it_owned)
+{
+    struct pair_world *w = pair_new();
+    struct caller *c = pair_start(w, 0, CHECKS_USERS)->caller;
+    EXPECT_EQ(signed_code(c, "root", REQUEST_AUTH_CREATE_USER, "username=u",
+                          "{'password':'u-secret','userType':'Super'}"),
+              0);
+    EXPECT_EQ(signed_code(c, "u", REQUEST_PUT_BRIDGE, CREATE_MIRROR, MIRROR), 0);
+    struct answer *a = caller_reply(
+        c, signed_begin(c, "root", REQUEST_AUTH_DELETE_USER, "username=u", NULL), 1000);
+    EXPECT(a);
+    EXPECT_TEXT(a->frame.body, "mirror m");
+    answer_free(a);
     pair_free(w);
 }

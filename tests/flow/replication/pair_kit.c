@@ -72,7 +72,33 @@ void pair_free(struct pair_world *w)
     }
     sim_fs_free(w->names_disk);
     config_done(&w->names_config);
+    if (w->sink.line) log_set_sink(NULL);
+    buf_done(&w->log);
     free(w);
+}
+
+static void keep_log_line(void *log, enum log_level level, const char *text)
+{
+    (void)level;
+    buf_printf(log, "%s\n", text);
+}
+
+void pair_listen(struct pair_world *w)
+{
+    buf_clear(&w->log);
+    w->sink = (struct log_sink){LOG_INFO, keep_log_line, &w->log};
+    log_set_sink(&w->sink);
+}
+
+int pair_count_logged(const struct pair_world *w, const char *text)
+{
+    int count = 0;
+    for (struct slice rest = buf_slice(&w->log); rest.n; count++) {
+        const uint8_t *found = memmem(rest.p, rest.n, text, strlen(text));
+        if (!found) break;
+        rest = slice_skip(rest, (size_t)(found - rest.p) + 1);
+    }
+    return count;
 }
 
 static void start_node(void *ctx)
@@ -117,6 +143,37 @@ void pair_stop(struct flow *f)
     sim_run_for(f->sim, WORK_ENDS_MS);
     sim_process_kill(f->process);
     config_done(&f->config);
+}
+
+struct shutdown {
+    struct broker *broker;
+    bool is_over;
+};
+
+static void end_shutdown(void *ctx)
+{
+    ((struct shutdown *)ctx)->is_over = true;
+}
+
+static void begin_shutdown(void *ctx)
+{
+    broker_stop(((struct shutdown *)ctx)->broker, end_shutdown, ctx);
+}
+
+static bool is_shut_down(void *ctx)
+{
+    return ((struct shutdown *)ctx)->is_over;
+}
+
+int64_t pair_shut_down(struct flow *f)
+{
+    struct shutdown shutdown = {.broker = f->broker};
+    int64_t begun_ms = sim_now_ms(f->sim);
+    sim_call(f->loop, begin_shutdown, &shutdown);
+    EXPECT(sim_run_until(f->sim, is_shut_down, &shutdown, PAIR_SETTLE_MS));
+    int64_t took_ms = sim_now_ms(f->sim) - begun_ms;
+    pair_stop(f);
+    return took_ms;
 }
 
 void pair_cut_power(struct flow *f)

@@ -6,6 +6,7 @@
 #ifndef SKYLARK_TESTS_FLOW_PAIR_KIT_H
 #define SKYLARK_TESTS_FLOW_PAIR_KIT_H
 
+#include "base/log.h"
 #include "codec/body/body_replication.h"
 #include "flow/flow.h"
 
@@ -30,6 +31,8 @@ struct pair_world {
     struct namesrv *namesrv;
     struct rpc_listener *names_port;
     struct flow nodes[PAIR_NODES]; /* Node N runs on 10.0.0.(N + 1). */
+    struct log_sink sink;
+    struct buf log;
 };
 
 /* Starts the name server. */
@@ -41,12 +44,19 @@ struct pair_world *pair_new_with(const char *settings);
 /* Stops all that still runs. */
 void pair_free(struct pair_world *w);
 
+/* Keeps the log lines of all servers from now on, and forgets the earlier ones. */
+void pair_listen(struct pair_world *w);
+/* Returns how often the text occurs in those lines. */
+int pair_count_logged(const struct pair_world *w, const char *text);
+
 /* Starts the broker of a node on the disk that it had before. `settings` is a properties text. */
 struct flow *pair_start(struct pair_world *w, int node, const char *settings);
 
 /* Stops a broker cleanly. */
 void pair_stop(struct flow *f);
 
+/* Stops a broker as its process does on a signal. Returns how long it waited for others, in ms. */
+int64_t pair_shut_down(struct flow *f);
 /* Ends a broker by a power cut. */
 void pair_cut_power(struct flow *f);
 
