@@ -467,10 +467,12 @@ room(broker
     why/survey.c
     why/verdict.c
   TESTS
+    assign/sticky_test.c
     backup/fork_rule_test.c
     backup/repeats_test.c
     breaks/offset_rules_test.c
     classes/peer_rule_test.c
+    classes/share/queues_test.c
     classes/share/rules_test.c
     dedup/table_test.c
     definitions/cipher_test.c

@@ -200,18 +200,37 @@ TEST(filters, expressions_take_a_limited_amount_of_memory_and_those_of_groups_th
     stop(f);
 }
 
-TEST(filters, rows_that_cannot_be_used_are_left_out_and_the_others_taken)
+static struct fixture *start_with_file(const char *text)
 {
     struct fixture *f = start();
     EXPECT_OK(filters_close(f->filters));
     char path[512];
-    static const char text[] = "{\"filterDataByTopic\":{\"T\":{\"groupFilterData\":{"
-        "\"A\":{\"expression\":\"a >\",\"expressionType\":\"SQL92\"},\"B\":{\"expression\":\"a > 1\",\"expressionType\":\"XPATH\"},\"C\":null,"
-        "\"D\":{\"bornTime\":9,\"clientVersion\":3,\"deadTime\":0,\"expression\":\"a > 1\",\"expressionType\":\"SQL92\",\"what\":[1]}},\"topic\":\"T\"},\"U\":null}}";
     snprintf(path, sizeof path, "%s/consumerFilter.json", f->folder);
     EXPECT_OK(fs_replace_file(fs_real(), path, slice_text(text)));
     EXPECT_OK(filters_open(&f->options, fs_real(), &f->tasks.tasks, &f->filters));
+    return f;
+}
+
+TEST(filters, rows_that_cannot_be_used_are_left_out_and_the_others_taken)
+{
+    static const char text[] = "{\"filterDataByTopic\":{\"T\":{\"groupFilterData\":{"
+        "\"A\":{\"expression\":\"a >\",\"expressionType\":\"SQL92\"},\"B\":{\"expression\":\"a > 1\",\"expressionType\":\"XPATH\"},\"C\":null,"
+        "\"D\":{\"bornTime\":9,\"clientVersion\":3,\"deadTime\":0,\"expression\":\"a > 1\",\"expressionType\":\"SQL92\",\"what\":[1]}},\"topic\":\"T\"},\"U\":null}}";
+    struct fixture *f = start_with_file(text);
     EXPECT_EQ(filters_count(f->filters), 1);
     EXPECT(has(f, "D", "T"));
+    stop(f);
+}
+
+TEST(filters, a_loaded_expression_ages_from_its_group_s_end_and_never_from_before_its_birth)
+{
+    /* The clock stands at 1795994000000. */
+    static const char text[] = "{\"filterDataByTopic\":{\"T\":{\"groupFilterData\":{"
+        "\"Old\":{\"bornTime\":9,\"deadTime\":1795900000000,\"expression\":\"a > 1\",\"expressionType\":\"SQL92\"},"
+        "\"Young\":{\"bornTime\":1795994000000,\"deadTime\":0,\"expression\":\"a > 1\",\"expressionType\":\"SQL92\"}}}}}";
+    struct fixture *f = start_with_file(text);
+    filters_tidy(f->filters, 24 * HOUR_MS);
+    EXPECT(!has(f, "Old", "T"));
+    EXPECT(has(f, "Young", "T"));
     stop(f);
 }

@@ -4,6 +4,8 @@
 
 #include "base/config/config.h"
 #include "base/log.h"
+#include "base/memory_budget.h"
+#include "broker/members/growth.h"
 #include "broker/members/guests.h"
 #include "broker/members/members.h"
 #include "os/file.h"
@@ -520,5 +522,133 @@ TEST(members, many_expire_over_several_turns)
     sim_run_for(f->sim, 100);
     EXPECT_EQ(count_members(f, "G0"), 1);
     EXPECT_EQ(count_members(f, "G1"), 0);
+    stop(f);
+}
+
+TEST(members, of_equal_versions_the_later_subscription_rules)
+{
+    struct fixture *f = start();
+    log_set_level(LOG_ERROR);
+    beat(f, 0, "G", 1, a);
+    beat(f, 1, "G", 1, b);
+    assert_string_equal(expression(f, "G", "T"), "B");
+    stop(f);
+}
+
+TEST(members, the_group_rebalances_for_another_topic_but_not_for_another_expression)
+{
+    struct fixture *f = start();
+    beat(f, 0, "G", 1, a);
+    beat(f, 0, "G", 2, b);
+    EXPECT_EQ(f->changes, 1);
+    beat(f, 0, "G", 3, other_topic);
+    EXPECT_EQ(f->changes, 2);
+    stop(f);
+}
+
+static bool excludes_all(void *ctx, struct slice group, struct slice client_id)
+{
+    (void)ctx;
+    (void)group;
+    (void)client_id;
+    return true;
+}
+
+TEST(members, a_review_of_exclusions_tells_the_group_only_of_a_change)
+{
+    struct fixture *f = start();
+    beat(f, 0, "G", 1, a);
+    f->members.is_excluded = excludes_all;
+    for (int reviews = 0; reviews < 2; reviews++) {
+        members_review_exclusions(members_consumers(&f->members, SLICE("G")));
+        EXPECT_EQ(f->changes, 2);
+    }
+    stop(f);
+}
+
+TEST(members, of_a_client_s_forwarded_connections_the_first_counts_until_it_has_a_direct_one)
+{
+    struct fixture *f = start();
+    struct heartbeat_consumer full = second_kind(f, false);
+    const struct member *joined[CLIENTS];
+    for (int i = 0; i < CLIENTS; i++) {
+        struct client *c = members_client(&f->members, f->calls[i], SLICE("c"));
+        c->is_forwarded = i < 2;
+        second_beat(f, c, &full, 1, false);
+        joined[i] = members_find(&f->members, c->conn, SLICE("G"));
+        EXPECT_EQ(members_is_alias(joined[i]), i == 1);
+        EXPECT_EQ(members_is_alias(joined[0]), i == 2);
+    }
+    stop(f);
+}
+
+TEST(members, a_first_heartbeat_without_subscriptions_makes_a_member_except_in_mode_reject)
+{
+    for (int rejects = 0; rejects < 2; rejects++) {
+        struct fixture *f = start();
+        struct heartbeat_consumer empty = second_kind(f, true);
+        f->consistency = rejects ? CONSISTENCY_REJECT : CONSISTENCY_WARN;
+        EXPECT(second_beat(f, members_client(&f->members, f->calls[0], SLICE("c")), &empty, 1, true));
+        EXPECT_EQ(count_members(f, "G"), !rejects);
+        stop(f);
+    }
+}
+
+TEST(members, a_difference_of_message_models_is_named_from_the_first_member_s_side)
+{
+    struct fixture *f = start();
+    log_set_level(LOG_ERROR);
+    differ_in_kind(f);
+    err_t e = members_disagreement(members_consumers(&f->members, SLICE("G")));
+    const char *first = strstr(err_text(e), "client-0");
+    EXPECT(first && strstr(first, "client-1"));
+    err_free(e);
+    stop(f);
+}
+
+TEST(members, only_a_heartbeat_that_adds_something_grows_the_table)
+{
+    struct fixture *f = start();
+    struct client *c = members_client(&f->members, f->calls[0], SLICE("c"));
+    struct heartbeat_consumer full = second_kind(f, false), empty = second_kind(f, true);
+    size_t bytes = members_consumer_growth(&f->members, c, &full);
+    second_beat(f, c, &full, 1, false);
+    EXPECT_EQ(c->counted_bytes, bytes);
+    EXPECT_EQ(members_consumer_growth(&f->members, c, &full), 0);
+    EXPECT_EQ(members_consumer_growth(&f->members, c, &empty), 0);
+    stop(f);
+}
+
+TEST(members, when_memory_is_short_only_a_small_client_may_grow)
+{
+    enum { BUDGET_BYTES = 1 << 30 };
+    static char long_tag[40000];
+    struct fixture *f = start();
+    log_set_level(LOG_ERROR);
+    memset(long_tag, 't', sizeof long_tag - 1);
+    memory_budget_set(BUDGET_BYTES);
+    memory_count(MEMORY_TABLES, BUDGET_BYTES);
+    err_t small = say(f, 0, "G", MODEL_CLUSTERING, 1, a);
+    err_t large = say(f, 1, "H", MODEL_CLUSTERING, 1, (const char *[]){"T", long_tag, NULL});
+    memory_count(MEMORY_TABLES, -BUDGET_BYTES);
+    memory_budget_set(0);
+    EXPECT_OK(small);
+    EXPECT_ERR(large, ERR_BUSY);
+    stop(f);
+}
+
+TEST(guests, a_repeated_list_brings_a_new_version_or_kind_of_consumer)
+{
+    struct fixture *f = start();
+    struct guests guests = GUESTS_EMPTY;
+    struct guest_row row = {.group = SLICE("G"), .client_id = SLICE("x")};
+    for (int step = 0; step < 3; step++) {
+        row.version = step > 0;
+        row.simple = step > 1;
+        guests_told(&guests, f->calls[0]->conn, &(struct guest_list){{&row, 1}});
+        const struct guest_row *kept = &guests_find(&guests, SLICE("G"), SLICE("x"))->row;
+        EXPECT(kept->version == row.version && kept->simple == row.simple);
+    }
+    guests_done(&guests);
     stop(f);
 }
