@@ -360,3 +360,55 @@ TEST(class_heir, is_named_in_the_diagnosis_of_the_group)
     expect_in_reply(s.flow, REQUEST_WHY_GROUP, NULL, text);
     stop(&s);
 }
+
+TEST(class_heir, a_gone_class_waits_until_a_living_one_has_passed_a_common_message)
+{
+    struct scene s = start(NULL, "A:*");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    sim_run_for(s.flow->sim, CLASS_GONE_MS);
+    EXPECT_EQ(classes_stored_offset(s.flow, 1, "A", 0), 0);
+    assert_string_equal(consumer_poll(&s.stable), "g1");
+    sim_run_for(s.flow->sim, 2000);
+    EXPECT_EQ(classes_stored_offset(s.flow, 1, "A", 0), 1);
+    stop(&s);
+}
+
+TEST(class_heir, a_dropped_class_waits_for_no_living_one)
+{
+    struct scene s = start(NULL, "A:*");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    sim_run_for(s.flow->sim, CLASS_GONE_MS);
+    EXPECT(!classes_file_has(s.flow, "subscriptionClasses.json", "G%%"));
+    assert_string_equal(consumer_poll(&s.stable), "g1");
+    stop(&s);
+}
+
+TEST(class_heir, gets_no_retry_that_a_successor_gets)
+{
+    struct scene s = start(NULL, "A:x");
+    classes_send(s.flow, "A", 0, "g1");
+    assert_string_equal(consumer_poll(&s.canary), "g1");
+    assert_string_equal(consumer_poll(&s.stable), "");
+    struct class_consumer next = consumer_join(s.flow, "next", "A:g||h");
+    consumer_fail_last(&s.canary, 1);
+    consumer_leave(&s.canary);
+    expect_later(&s, "");
+    assert_string_equal(consumer_poll(&next), "g1");
+    consumer_leave(&next);
+    stop(&s);
+}
+
+TEST(class_heir, gets_a_message_after_many_batches_of_others_right_after_the_drop)
+{
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    classes_send_many(s.flow, 500, "unwanted");
+    classes_send(s.flow, "A", 0, "g1");
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    sim_run_for(s.flow->sim, 500);
+    assert_string_equal(consumer_poll(&s.stable), "g1");
+    stop(&s);
+}

@@ -2,6 +2,7 @@
 #include "flow/consuming/classes_kit.h"
 
 #include "base/metrics/metric_text.h"
+#include "broker/classes/classes.h"
 #include "codec/body/body_queue.h"
 #include "codec/stored/properties.h"
 #include "os/scrape.h"
@@ -828,10 +829,7 @@ TEST(classes, a_reset_moves_every_class)
     send_x_and_y(s.f);
     EXPECT_GETS(&s.x, "x0 x1");
     EXPECT_GETS(&s.y, "y0 y1");
-    struct reset_offset_header reset = {.group = SLICE("G"), .topic = SLICE("A"), .is_force = true};
-    EXPECT_EQ(flow_code(s.f, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, &reset_offset_kind, &reset,
-                        NULL, NULL),
-              RESPONSE_SUCCESS);
+    classes_reset(s.f, 0);
     EXPECT_GETS(&s.x, "x0 x1");
     EXPECT_GETS(&s.y, "y0 y1");
     stop_two(&s);
@@ -1079,14 +1077,6 @@ TEST(classes, a_vip_commit_of_a_client_without_its_main_connection_skips_nothing
     flow_stop(f);
 }
 
-static void commit_by(struct class_consumer *c, int64_t offset)
-{
-    struct update_offset_header h = {
-        .consumer_group = SLICE("G"), .topic = SLICE("A"), .commit_offset = offset};
-    EXPECT_EQ(consumer_request(c, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL),
-              0);
-}
-
 /* Leaves y0 and y1 pulled by the neighbor, but not committed. */
 static void pull_without_commit(struct class_consumer *neighbor)
 {
@@ -1107,12 +1097,12 @@ TEST(classes, a_vip_commit_skips_nothing_however_long_a_neighbor_is_away)
         struct class_consumer neighbor = consumer_join(f, "neighbor", "A:y");
         struct class_consumer vip = {f,
                                      caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT - 2)};
-        commit_by(&vip, 0);
+        consumer_commit_at(&vip, "A", 0, 0);
         sim_run_for(f->sim, 50000);
         pull_without_commit(&neighbor);
         consumer_leave(&other);
         if (waits) sim_run_for(f->sim, 50000);
-        commit_by(&vip, 1);
+        consumer_commit_at(&vip, "A", 0, 1);
         commit_on_vip_channel(f, 2); /* A new connection may be that of a client that was frozen. */
         assert_string_equal(consumer_poll(&neighbor), "y0 y1");
         consumer_leave(&vip);
@@ -1217,4 +1207,449 @@ TEST(classes, a_new_class_starts_at_the_group_s_offset_in_a_queue_that_is_only_r
     struct class_consumer y = consumer_join(f, "cy", "A:y");
     EXPECT_GETS(&y, "y2");
     stop_two(&(struct two_classes){f, x, y});
+}
+
+/* --- what is reported of a class --- */
+
+static struct class_report class_at(struct flow *f, size_t index)
+{
+    struct class_list list = classes_of(f);
+    EXPECT(index < list.classes.count);
+    return list.classes.items[index];
+}
+
+/* The requests of a test take some milliseconds too. */
+#define EXPECT_ABOUT_MS(ms, wanted) assert_in_range(ms, (wanted)-500, (wanted) + 500)
+
+TEST(classes, the_report_has_each_queue_of_a_class_with_its_end_and_its_offset)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y B:*");
+    send_x_and_y(s.f);
+    EXPECT_GETS(&s.y, "y0 y1");
+    classes_send(s.f, "A", 1, "y2");
+    classes_send(s.f, "B", 0, "b0");
+    struct class_report report = class_at(s.f, 1);
+    struct buf rows = BUF_EMPTY;
+    for (size_t i = 0; i < report.queues.count; i++) {
+        const struct class_queue *q = &report.queues.items[i];
+        buf_printf(&rows, "%.*s/%d %d of %d; ", SLICE_ARG(q->topic), q->queue_id,
+                   (int)q->consumer_offset, (int)q->broker_offset);
+    }
+    EXPECT_TEXT(buf_slice(&rows),
+                "A/0 2 of 2; A/1 2 of 3; B/0 0 of 1; B/1 0 of 0; %RETRY%G/0 0 of 0; ");
+    EXPECT_EQ(report.lag, 2);
+    buf_done(&rows);
+    stop_two(&s);
+}
+
+TEST(classes, the_report_counts_from_the_last_consumer_and_the_only_class_never_expires)
+{
+    struct two_classes s = start_two("subscriptionClassReservedMillis=60000", "A:x", "A:y");
+    sim_run_for(s.f->sim, 30000);
+    EXPECT_EQ(class_at(s.f, 1).expires_in_ms, -1);
+    consumer_leave(&s.y);
+    sim_run_for(s.f->sim, 5000);
+    struct class_report away = class_at(s.f, 1);
+    EXPECT(!away.gone);
+    EXPECT_ABOUT_MS(away.empty_ms, 5000);
+    EXPECT_ABOUT_MS(away.expires_in_ms, 55000);
+    EXPECT_EQ(classes_drop(s.f, 1), RESPONSE_SUCCESS);
+    consumer_leave(&s.x);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    EXPECT(class_at(s.f, 0).gone);
+    EXPECT_EQ(class_at(s.f, 0).expires_in_ms, -1);
+    stop_two(&s);
+}
+
+static void put_topic(void *text, struct slice stored_as, struct slice topic)
+{
+    buf_printf(text, "%s %.*s; ", slice_eq(stored_as, SLICE("G")) ? "first" : "second",
+               SLICE_ARG(topic));
+}
+
+TEST(classes, each_class_is_listed_with_its_own_topics_and_the_retry_topic)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y B:*");
+    struct buf text = BUF_EMPTY;
+    EXPECT_EQ(classes_each_topic(s.f->broker, SLICE("G"), put_topic, &text), 2);
+    EXPECT_TEXT(buf_slice(&text), "first A; first %RETRY%G; second A; second B; second %RETRY%G; ");
+    buf_done(&text);
+    stop_two(&s);
+}
+
+TEST(classes, the_slowest_class_of_a_queue_need_not_be_that_of_the_topic)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    send_x_and_y(s.f);
+    consumer_pull_at(&s.x, 0, 0);
+    consumer_commit_at(&s.x, "A", 0, 2);
+    consumer_pull_at(&s.y, 1, 0);
+    consumer_commit_at(&s.y, "A", 1, 1);
+    struct slice second = class_at(s.f, 1).stored_as;
+    EXPECT(slice_eq(classes_slowest(s.f->broker, SLICE("G"), SLICE("A"), 0), second));
+    EXPECT_TEXT(classes_slowest(s.f->broker, SLICE("G"), SLICE("A"), 1), "G");
+    EXPECT(slice_eq(classes_slowest(s.f->broker, SLICE("G"), SLICE("A"), -1), second));
+    stop_two(&s);
+}
+
+TEST(classes, only_the_name_of_a_cursor_counts_as_a_handover)
+{
+    EXPECT(classes_is_handover(SLICE("G#0123456789abcdef")));
+    EXPECT(!classes_is_handover(SLICE("G%%0123456789abcdef")));
+    EXPECT(!classes_is_handover(SLICE("G")));
+}
+
+TEST(classes, the_log_names_a_new_subscription_and_no_loss_when_a_class_is_widened)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    classes_send(s.f, "A", 0, "y0");
+    classes_watch_log();
+    EXPECT_EQ(consumer_subscribe(&s.y, "A:y||z"), RESPONSE_SUCCESS);
+    classes_expect_log("have widened their subscription\" lag=1\n");
+    classes_watch_log();
+    EXPECT_EQ(consumer_subscribe(&s.y, "A:y B:*"), RESPONSE_SUCCESS);
+    classes_expect_log("subscription=\"A: y; B: *\"");
+    stop_two(&s);
+}
+
+TEST(classes, a_system_group_warns_in_place_of_the_modes_that_have_classes)
+{
+    static const struct {
+        const char *setting;
+        enum subscription_consistency mode;
+    } rows[] = {
+        {"subscriptionConsistency=isolate", CONSISTENCY_WARN},
+        {"subscriptionConsistency=share", CONSISTENCY_WARN},
+        {"subscriptionConsistency=reject", CONSISTENCY_REJECT},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct flow *f = classes_flow_start(rows[i].setting);
+        EXPECT_EQ(classes_mode(f->broker, SLICE("TOOLS_CONSUMER")), rows[i].mode);
+        flow_stop(f);
+    }
+}
+
+/* --- where a class starts --- */
+
+TEST(classes, a_member_without_topics_has_no_class_and_one_that_adds_topics_splits_no_group)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer c = consumer_join(f, "c", "");
+    EXPECT_EQ(classes_of(f).classes.count, 0);
+    EXPECT_EQ(consumer_subscribe(&c, "A:x"), RESPONSE_SUCCESS);
+    EXPECT_EQ(consumer_subscribe(&c, "A:x B:*"), RESPONSE_SUCCESS);
+    EXPECT_EQ(classes_id_of(f->broker, class_at(f, 0).stored_as), 0);
+    int64_t since_ms = offsets_since(f->broker->offsets, SLICE("B"), SLICE("G"));
+    EXPECT_ABOUT_MS(since_ms, tasks_wall_ms(rpc_tasks(f->loop)));
+    consumer_leave(&c);
+    flow_stop(f);
+}
+
+static struct class_consumer join_as(struct flow *f, const char *id, const char *subscription,
+                                     enum consume_type type)
+{
+    struct class_consumer c = consumer_connect(f, id);
+    c.type = type;
+    EXPECT_EQ(consumer_subscribe(&c, subscription), RESPONSE_SUCCESS);
+    return c;
+}
+
+TEST(classes, a_new_class_continues_in_the_retry_topic_unless_its_consumers_never_read_that)
+{
+    static const enum consume_type types[] = {CONSUME_PASSIVELY, CONSUME_POP, CONSUME_ACTIVELY};
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        struct two_classes s = {.f = classes_flow_start(NULL)};
+        s.x = consumer_join(s.f, "cx", "A:x");
+        classes_send(s.f, "%RETRY%G", 0, "x0");
+        EXPECT_GETS(&s.x, "x0");
+        s.y = join_as(s.f, "cy", "A:y", types[i]);
+        EXPECT_EQ(classes_stored_offset(s.f, 1, "%RETRY%G", 0),
+                  types[i] == CONSUME_ACTIVELY ? -1 : 1);
+        stop_two(&s);
+    }
+}
+
+TEST(classes, a_split_gives_a_class_offset_0_only_in_the_queues_that_it_would_start_there)
+{
+    for (int pops = 0; pops < 2; pops++) {
+        struct two_classes s = {.f = classes_flow_start("initPopOffsetByCheckMsgInMem=false")};
+        classes_send(s.f, "A", 0, "x0");
+        s.x = join_as(s.f, "cx", "A:x", pops ? CONSUME_POP : CONSUME_PASSIVELY);
+        s.y = consumer_join(s.f, "cy", "B:*");
+        EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), pops ? -1 : 0);
+        EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 1), 0);
+        stop_two(&s);
+    }
+}
+
+TEST(classes, a_new_class_starts_a_young_queue_at_0_while_another_class_has_not_begun_it)
+{
+    struct two_classes s = {.f = classes_flow_start("initPopOffsetByCheckMsgInMem=false")};
+    s.f->stays_warm = true;
+    s.x = consumer_join(s.f, "cx", "A:x");
+    send_x_and_y(s.f);
+    s.y = join_as(s.f, "cy", "A:y", CONSUME_POP);
+    EXPECT_GETS(&s.x, "x0 x1");
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), -1);
+    struct class_consumer third = consumer_join(s.f, "cz", "A:y||z");
+    EXPECT_GETS(&third, "y0 y1");
+    consumer_leave(&third);
+    stop_two(&s);
+}
+
+TEST(classes, the_first_pull_of_a_push_consumer_gives_its_class_an_offset_if_the_queue_has_that)
+{
+    static const struct {
+        enum consume_type type;
+        int64_t pulled, stored;
+    } rows[] = {{CONSUME_PASSIVELY, 0, 0}, {CONSUME_PASSIVELY, 9, -1}, {CONSUME_ACTIVELY, 0, -1}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct flow *f = classes_flow_start(NULL);
+        send_x_and_y(f);
+        struct class_consumer c = join_as(f, "c", "A:x", rows[i].type);
+        consumer_pull_at(&c, 0, rows[i].pulled);
+        EXPECT_EQ(classes_stored_offset(f, 0, "A", 0), rows[i].stored);
+        consumer_leave(&c);
+        flow_stop(f);
+    }
+}
+
+TEST(classes, a_group_that_leaves_isolate_keeps_the_offsets_of_a_topic_that_only_a_later_class_read)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:x B:*");
+    classes_send(s.f, "B", 0, "b0");
+    EXPECT_GETS(&s.y, "b0");
+    consumer_leave(&s.x);
+    EXPECT_EQ(classes_set_mode(s.f, "warn"), RESPONSE_SUCCESS);
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    EXPECT_EQ(flow_offset(s.f, "G", "B", 0), 1);
+    stop_two(&s);
+}
+
+/* --- members that enter a class --- */
+
+/* The second class has committed offset 1 of queue 0, and has pulled up to 2. The queue ends at 4.
+ */
+static struct two_classes start_with_uncommitted_pull(void)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    send_x_and_y(s.f);
+    EXPECT_EQ(consumer_pull_at(&s.y, 0, 0).next, 2);
+    consumer_commit_at(&s.y, "A", 0, 1);
+    send_x_and_y(s.f);
+    return s;
+}
+
+static void expect_rewind(struct class_consumer *c, int64_t from, int64_t to)
+{
+    struct pulled pulled = consumer_pull_at(c, 0, from);
+    EXPECT_EQ(pulled.code, RESPONSE_PULL_OFFSET_MOVED);
+    EXPECT_EQ(pulled.next, to);
+}
+
+TEST(classes, a_member_that_changes_class_is_rewound_to_the_commit_as_often_as_it_is_ahead)
+{
+    struct two_classes s = start_with_uncommitted_pull();
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:y"), RESPONSE_SUCCESS);
+    expect_rewind(&s.x, 2, 1);
+    EXPECT_EQ(consumer_pull_committing(&s.x, 2), RESPONSE_PULL_OFFSET_MOVED);
+    EXPECT_EQ(consumer_pull_at(&s.x, 0, 1).count, 2);
+    stop_two(&s);
+}
+
+TEST(classes, a_new_member_may_continue_where_its_class_has_pulled_and_a_pull_consumer_anywhere)
+{
+    struct two_classes s = start_with_uncommitted_pull();
+    struct class_consumer pushed = consumer_join(s.f, "pushed", "A:y");
+    expect_rewind(&pushed, 3, 1);
+    EXPECT_EQ(consumer_pull_at(&pushed, 0, 2).count, 1);
+    send_x_and_y(s.f);
+    struct class_consumer seeker = join_as(s.f, "seeker", "A:y", CONSUME_ACTIVELY);
+    EXPECT_EQ(consumer_pull_at(&seeker, 0, 5).count, 1);
+    consumer_leave(&pushed);
+    consumer_leave(&seeker);
+    stop_two(&s);
+}
+
+TEST(classes, a_member_that_changes_class_keeps_its_lock_and_the_others_rebalance)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    EXPECT_EQ(lock_queue(&s.x), 1);
+    consumer_count_notices(&s.y, 100);
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:y"), RESPONSE_SUCCESS);
+    EXPECT_EQ(consumer_count_notices(&s.y, 100), 1);
+    EXPECT_EQ(lock_queue(&s.y), 0);
+    stop_two(&s);
+}
+
+TEST(classes, a_vip_commit_counts_for_the_class_of_its_host_only_up_to_where_that_has_been)
+{
+    struct two_classes s = {.f = classes_flow_start(NULL)};
+    s.x = consumer_join(s.f, "far", "A:x");
+    s.f->client_loop = sim_loop_new(sim_process_new(s.f->sim, "10.0.0.77"));
+    s.y = consumer_join(s.f, "near", "A:y");
+    struct class_consumer neighbor = consumer_join(s.f, "neighbor", "A:y");
+    consumer_pull_at(&s.y, 0, 0);
+    consumer_pull_at(&neighbor, 0, 0);
+    classes_send_many(s.f, 4, "y");
+    consumer_commit_at(&s.y, "A", 0, 2);
+    commit_on_vip_channel(s.f, 4);
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), 2);
+    commit_on_vip_channel(s.f, 1);
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), 1);
+    consumer_leave(&neighbor);
+    stop_two(&s);
+}
+
+/* --- whose retry it is --- */
+
+TEST(classes, a_message_that_a_member_fails_after_it_has_changed_class_returns_to_the_former_one)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    classes_send(s.f, "A", 0, "x0");
+    EXPECT_GETS(&s.x, "x0");
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:y"), RESPONSE_SUCCESS);
+    consumer_fail_last(&s.x, SOON);
+    consumer_leave(&s.x);
+    s.x = consumer_join(s.f, "other", "A:x");
+    sim_run_for(s.f->sim, SOON_MS);
+    EXPECT_GETS(&s.y, "");
+    EXPECT_GETS(&s.x, "x0");
+    stop_two(&s);
+}
+
+TEST(classes, a_retry_of_the_class_with_the_groups_name_is_marked_too)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    classes_send(s.f, "A", 0, "x0");
+    EXPECT_GETS(&s.x, "x0");
+    consumer_fail_last(&s.x, SOON);
+    sim_run_for(s.f->sim, SOON_MS);
+    EXPECT_GETS(&s.x, "x0");
+    EXPECT(slice_eq(properties_get(s.x.last.properties, CLASS_PROPERTY), class_at(s.f, 0).id));
+    stop_two(&s);
+}
+
+TEST(classes, a_message_that_is_sent_to_the_retry_topic_goes_to_the_class_with_the_groups_name)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    classes_send(s.f, "%RETRY%G", 0, "y0");
+    EXPECT_GETS(&s.y, "");
+    EXPECT_GETS(&s.x, "y0");
+    stop_two(&s);
+}
+
+/* --- successors, and the group's name --- */
+
+static void expect_only_successor(struct flow *f, size_t old, size_t next)
+{
+    struct class_report report = class_at(f, old);
+    EXPECT_EQ(report.successors.count, 1);
+    EXPECT(slice_eq(report.successors.items[0], class_at(f, next).id));
+}
+
+TEST(classes, only_a_later_class_succeeds_a_gone_one_also_after_a_restart)
+{
+    struct two_classes s = start_two(NULL, "A:*", "A:y");
+    consumer_leave(&s.y);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    EXPECT_EQ(class_at(s.f, 1).successors.count, 0);
+    flow_restart(s.f);
+    s.y = consumer_join(s.f, "cy", "A:y||z");
+    sim_run_for(s.f->sim, SOON_MS);
+    expect_only_successor(s.f, 1, 2);
+    stop_two(&s);
+}
+
+TEST(classes, a_gone_class_keeps_its_other_successors_when_one_is_dropped)
+{
+    struct two_classes s = start_two(NULL, "A:*", "A:y");
+    struct class_consumer third = consumer_join(s.f, "cz", "A:z");
+    consumer_leave(&s.x);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    EXPECT_EQ(class_at(s.f, 0).successors.count, 2);
+    consumer_leave(&s.y);
+    EXPECT_EQ(classes_drop(s.f, 1), RESPONSE_SUCCESS);
+    sim_run_for(s.f->sim, SOON_MS);
+    expect_only_successor(s.f, 0, 1);
+    consumer_leave(&third);
+    stop_two(&s);
+}
+
+TEST(classes, a_topic_that_a_successor_reads_in_full_needs_no_second_successor)
+{
+    struct two_classes s = start_two(NULL, "A:*", "A:* B:*");
+    consumer_leave(&s.x);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    s.x = consumer_join(s.f, "cz", "A:=TAGS='z'");
+    sim_run_for(s.f->sim, SOON_MS);
+    expect_only_successor(s.f, 0, 1);
+    stop_two(&s);
+}
+
+TEST(classes, a_gone_class_takes_the_groups_name_only_if_it_is_the_last)
+{
+    for (int is_last = 0; is_last < 2; is_last++) {
+        struct two_classes s = start_two(NULL, "A:x", "A:y");
+        consumer_leave(&s.x);
+        consumer_leave(&s.y);
+        if (!is_last) s.y = consumer_join(s.f, "cz", "A:z");
+        sim_run_for(s.f->sim, CLASS_GONE_MS);
+        EXPECT_EQ(classes_drop(s.f, 0), RESPONSE_SUCCESS);
+        sim_run_for(s.f->sim, SOON_MS);
+        EXPECT_TEXT(class_at(s.f, is_last ? 0 : 1).stored_as, "G");
+        stop_two(&s);
+    }
+}
+
+/* --- the class file --- */
+
+TEST(classes, after_the_loss_of_the_class_file_offsets_and_the_groups_name_wait_the_reserved_time)
+{
+    struct two_classes s = lose_class_file("subscriptionClassReservedMillis=60000");
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    s.y = consumer_join(s.f, "cy", "A:y");
+    EXPECT_GETS(&s.y, "y0 y1");
+    sim_run_for(s.f->sim, SOON_MS);
+    EXPECT(!slice_eq(class_at(s.f, 0).stored_as, SLICE("G")));
+    sim_run_for(s.f->sim, MINUTE_MS);
+    EXPECT_TEXT(class_at(s.f, 0).stored_as, "G");
+    stop_two(&s);
+}
+
+TEST(classes, a_restart_keeps_the_age_of_a_class_and_the_time_since_its_last_consumer)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    sim_run_for(s.f->sim, 10000);
+    consumer_leave(&s.x);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    flow_restart(s.f);
+    EXPECT_ABOUT_MS(class_at(s.f, 0).age_ms, 10000 + CLASS_GONE_MS);
+    EXPECT_ABOUT_MS(class_at(s.f, 0).empty_ms, CLASS_GONE_MS);
+    stop_two(&s);
+}
+
+TEST(classes, a_heartbeat_waits_until_a_slow_disk_has_its_class)
+{
+    struct two_classes s = {.f = classes_flow_start(NULL)};
+    s.x = consumer_join(s.f, "cx", "A:x");
+    sim_process_delay_work(s.f->process, 300);
+    s.y = consumer_join(s.f, "cy", "A:second");
+    EXPECT(classes_file_has(s.f, "subscriptionClasses.json", "second"));
+    sim_process_delay_work(s.f->process, 0);
+    sim_run_for(s.f->sim, SOON_MS);
+    stop_two(&s);
+}
+
+TEST(classes, a_clean_stop_saves_a_class_whose_write_has_failed)
+{
+    struct two_classes s = {.f = classes_flow_start(NULL)};
+    s.x = consumer_join(s.f, "cx", "A:x");
+    sim_fs_fail(s.f->disk, SIM_NAME, 1, true, ERR_IO);
+    s.y = consumer_connect(s.f, "cy");
+    consumer_subscribe(&s.y, "A:y");
+    sim_fs_heal(s.f->disk);
+    flow_restart(s.f);
+    EXPECT_EQ(classes_of(s.f).classes.count, 2);
+    stop_two(&s);
 }

@@ -1,6 +1,8 @@
 #include "flow/consuming/classes_kit.h"
 
 #include "base/log.h"
+#include "broker/pull/pull_filter.h"
+#include "broker/stats/group_outcomes.h"
 #include "codec/body/body_queue.h"
 #include "codec/body/body_stats.h"
 
@@ -25,6 +27,20 @@ void classes_send(struct flow *f, const char *topic, int32_t queue_id, const cha
     char properties[64];
     snprintf(properties, sizeof properties, "TAGS=%c;UNIQ_KEY=%s", body[0], body);
     EXPECT_EQ(flow_send(f, topic, queue_id, properties, body).code, RESPONSE_SUCCESS);
+}
+
+void classes_send_many(struct flow *f, int count, const char *body)
+{
+    char properties[16];
+    struct buf batch = BUF_EMPTY;
+    struct send_header h = flow_send_fields("A", 0);
+    snprintf(properties, sizeof properties, "TAGS=%c", body[0]);
+    for (int i = 0; i < count; i++)
+        flow_batch_add(&batch, flow_properties(properties), body);
+    h.batch = true;
+    header_set(&h, send, batch);
+    EXPECT_EQ(flow_send_header(f, REQUEST_SEND_BATCH_MESSAGE, &h, buf_slice(&batch)).code, 0);
+    buf_done(&batch);
 }
 
 static void call_for_bean(struct flow *f, struct caller *caller, int32_t code,
@@ -135,7 +151,8 @@ static bool owns_queue(struct class_consumer *c, int32_t queue_id)
     return slice_eq(list.client_ids.items[owner], slice_text(c->id));
 }
 
-static void commit(struct class_consumer *c, const char *topic, int32_t queue_id, int64_t offset)
+void consumer_commit_at(struct class_consumer *c, const char *topic, int32_t queue_id,
+                        int64_t offset)
 {
     struct update_offset_header header = {
         .consumer_group = SLICE("G"),
@@ -168,7 +185,7 @@ static void poll_queue(struct class_consumer *c, const char *topic, int32_t queu
         .queue_id = queue_id,
         .max_msg_nums = 32,
     };
-    if (*offset >= 0) commit(c, topic, queue_id, *offset);
+    if (*offset >= 0) consumer_commit_at(c, topic, queue_id, *offset);
     if (*offset < 0) *offset = flow_offset(c->flow, "G", topic, queue_id);
     if (*offset < 0) *offset = 0;
     for (int pulls = 0;; pulls++) {
@@ -179,7 +196,7 @@ static void poll_queue(struct class_consumer *c, const char *topic, int32_t queu
         *offset = pulled.next;
         if (pulled.code == RESPONSE_PULL_NOT_FOUND) break;
     }
-    commit(c, topic, queue_id, *offset);
+    consumer_commit_at(c, topic, queue_id, *offset);
 }
 
 const char *consumer_poll(struct class_consumer *c)
@@ -199,6 +216,58 @@ const char *consumer_poll(struct class_consumer *c)
     }
     c->flow->caller = own;
     return c->received;
+}
+
+static struct pull_header pull_in_a(int32_t queue_id, int64_t offset)
+{
+    return (struct pull_header){
+        .consumer_group = SLICE("G"),
+        .topic = SLICE("A"),
+        .queue_id = queue_id,
+        .queue_offset = offset,
+        .max_msg_nums = 32,
+    };
+}
+
+struct pulled consumer_await_pull(struct class_consumer *c, int32_t opaque, int64_t limit_ms)
+{
+    struct caller *own = c->flow->caller;
+    c->flow->caller = c->caller;
+    struct pulled pulled = flow_pulled(c->flow, opaque, limit_ms);
+    c->flow->caller = own;
+    return pulled;
+}
+
+struct pulled consumer_pull_at(struct class_consumer *c, int32_t queue_id, int64_t offset)
+{
+    struct pull_header h = pull_in_a(queue_id, offset);
+    int32_t opaque = caller_request(c->caller, REQUEST_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+    return consumer_await_pull(c, opaque, CLASS_GONE_MS);
+}
+
+int32_t consumer_pull_committing(struct class_consumer *c, int64_t offset)
+{
+    struct pull_header h = pull_in_a(0, offset);
+    h.sys_flag = PULL_COMMITS;
+    h.commit_offset = offset;
+    return consumer_request(c, REQUEST_PULL_MESSAGE, &pull_kind, &h, NULL);
+}
+
+int32_t consumer_begin_long_pull(struct class_consumer *c, int64_t offset)
+{
+    struct pull_header h = pull_in_a(0, offset);
+    h.sys_flag = PULL_MAY_WAIT;
+    h.suspend_timeout_millis = 20000;
+    return caller_request(c->caller, REQUEST_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+}
+
+int consumer_count_notices(struct class_consumer *c, int64_t quiet_ms)
+{
+    int count = 0;
+    for (struct answer *notice;
+         (notice = caller_asked(c->caller, REQUEST_NOTIFY_CONSUMER_IDS_CHANGED, quiet_ms)); count++)
+        answer_free(notice);
+    return count;
 }
 
 void consumer_fail_last(struct class_consumer *c, int32_t level)
@@ -221,6 +290,30 @@ struct class_list classes_of(struct flow *f)
     call_for_bean(f, f->caller, REQUEST_GET_SUBSCRIPTION_CLASSES, &get_classes_kind, &header,
                   &class_list_bean, &list);
     return list;
+}
+
+int64_t classes_stored_offset(struct flow *f, size_t index, const char *topic, int32_t queue_id)
+{
+    struct class_list list = classes_of(f);
+    EXPECT(index < list.classes.count);
+    struct slice stored_as = list.classes.items[index].stored_as;
+    return offsets_query(f->broker->offsets, slice_text(topic), stored_as, queue_id);
+}
+
+void classes_reset(struct flow *f, int64_t time_ms)
+{
+    struct reset_offset_header h = {
+        .group = SLICE("G"), .topic = SLICE("A"), .is_force = true, .timestamp = time_ms};
+    EXPECT_EQ(
+        flow_code(f, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, &reset_offset_kind, &h, NULL, NULL),
+        RESPONSE_SUCCESS);
+}
+
+int64_t classes_count_outcomes(struct flow *f, const char *topic, int outcome)
+{
+    const struct map *windows = group_outcomes_windows(f->broker, SLICE("G"));
+    const struct outcome_window *window = windows ? map_get(windows, slice_text(topic)) : NULL;
+    return window ? outcome_window_count(window, outcome) : 0;
 }
 
 int32_t classes_drop(struct flow *f, size_t index)

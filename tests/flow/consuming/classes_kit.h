@@ -36,6 +36,9 @@ struct flow *classes_flow_start(const char *setting);
 /* Sends a message whose tag is the first letter of `body`. */
 void classes_send(struct flow *f, const char *topic, int32_t queue_id, const char *body);
 
+/* Sends `count` such messages to queue 0 of topic A, in one request. */
+void classes_send_many(struct flow *f, int count, const char *body);
+
 /* Connects a consumer without sending a heartbeat. */
 struct class_consumer consumer_connect(struct flow *f, const char *id);
 
@@ -55,6 +58,23 @@ void consumer_reconnect(struct class_consumer *c);
  * separated by blanks, in the order of topics and queues. */
 const char *consumer_poll(struct class_consumer *c);
 
+/* Pulls a queue of topic A once, at this offset. It neither waits nor commits. */
+struct pulled consumer_pull_at(struct class_consumer *c, int32_t queue_id, int64_t offset);
+
+/* Pulls queue 0 of topic A at this offset, which the pull also commits. Returns the code. */
+int32_t consumer_pull_committing(struct class_consumer *c, int64_t offset);
+
+/* Begins a pull in queue 0 of topic A that may wait 20 s; consumer_await_pull() takes its reply. */
+int32_t consumer_begin_long_pull(struct class_consumer *c, int64_t offset);
+struct pulled consumer_await_pull(struct class_consumer *c, int32_t opaque, int64_t limit_ms);
+
+/* Commits an offset, and expects a reply of success. The broker may still have ignored it. */
+void consumer_commit_at(struct class_consumer *c, const char *topic, int32_t queue_id,
+                        int64_t offset);
+
+/* Returns how often the consumer is told to rebalance, until no notice has come for that long. */
+int consumer_count_notices(struct class_consumer *c, int64_t quiet_ms);
+
 /* Sends the last message back, to be retried after `level`'s delay. */
 void consumer_fail_last(struct class_consumer *c, int32_t level);
 
@@ -64,6 +84,16 @@ int32_t consumer_request(struct class_consumer *c, int32_t code, const struct he
 
 /* Returns the classes of group G; they live in the flow's arena. */
 struct class_list classes_of(struct flow *f);
+
+/* Returns the offset that the broker keeps for the class at this position of classes_of(), or -1.
+ */
+int64_t classes_stored_offset(struct flow *f, size_t index, const char *topic, int32_t queue_id);
+
+/* Resets group G in topic A to a time; -1 stands for the ends of the queues. */
+void classes_reset(struct flow *f, int64_t time_ms);
+
+/* Returns how many of group G's recent deliveries of the topic had this enum delivery_outcome. */
+int64_t classes_count_outcomes(struct flow *f, const char *topic, int outcome);
 
 /* Drops the class at this position of classes_of(), and returns the reply's code. */
 int32_t classes_drop(struct flow *f, size_t index);

@@ -2,6 +2,7 @@
 #include "flow/consuming/classes_kit.h"
 
 #include "base/memory_budget.h"
+#include "broker/classes/classes.h"
 #include "codec/stored/properties.h"
 #include "codec/subscription_set.h"
 
@@ -337,14 +338,17 @@ TEST(pop_classes, subscriptions_past_the_memory_limit_are_served_but_not_kept)
     flow_stop(f);
 }
 
-TEST(pop_classes, warn_serves_a_client_whose_id_is_too_long_to_keep)
+TEST(pop_classes, warn_and_share_serve_a_client_whose_id_is_too_long_to_keep)
 {
-    struct flow *f = classes_flow_start("subscriptionConsistency=warn");
     char id[2000];
     memset(id, 'c', sizeof id);
-    classes_send(f, "A", 0, "x0");
-    EXPECT_EQ(pop_for_client(f, slice_of(id, sizeof id), 0, true), RESPONSE_SUCCESS);
-    flow_stop(f);
+    for (int shares = 0; shares < 2; shares++) {
+        struct flow *f = classes_flow_start(shares ? "subscriptionConsistency=share"
+                                                   : "subscriptionConsistency=warn");
+        classes_send(f, "A", 0, "x0");
+        EXPECT_EQ(pop_for_client(f, slice_of(id, sizeof id), 0, true), RESPONSE_SUCCESS);
+        flow_stop(f);
+    }
 }
 
 TEST(pop_classes, warn_accepts_a_member_whose_subscription_is_too_large_to_compare)
@@ -409,5 +413,123 @@ TEST(pop_classes, a_subscription_that_grows_past_the_memory_limit_is_served_and_
     EXPECT_EQ(pop_for_client(f, SLICE("grows"), LARGE_BYTES, false),
               RESPONSE_SUBSCRIPTION_NOT_EXIST);
     EXPECT_EQ(pop_for_client(f, SLICE("large"), LARGE_BYTES, false), RESPONSE_POLLING_TIMEOUT);
+    flow_stop(f);
+}
+
+TEST(pop_classes, a_pop_without_expression_has_a_class_for_all_messages)
+{
+    struct flow *f = start_with("x", "");
+    classes_send(f, "A", 0, "x0");
+    pop_one(f, "", "x0");
+    /* Invariant SC4: the class with the group's name has slot 0. */
+    EXPECT_EQ(pop_one(f, "x", "x0").handle.pop_ms % 32, 0);
+    EXPECT_TEXT(classes_of(f).classes.items[1].filters.items[0].expression, "*");
+    flow_stop(f);
+}
+
+TEST(pop_classes, a_class_loses_its_grpc_consumers_with_the_connection_of_their_proxy)
+{
+    struct flow *f = classes_flow_start(NULL);
+    EXPECT_EQ(pop_for_client(f, SLICE("grpc"), 0, true), RESPONSE_POLLING_TIMEOUT);
+    caller_close(f->caller);
+    f->caller = flow_caller(f);
+    sim_run_for(f->sim, CLASS_GONE_MS);
+    EXPECT(classes_of(f).classes.items[0].gone);
+    flow_stop(f);
+}
+
+TEST(pop_classes, grpc_consumers_that_overlap_in_mode_share_are_variants_of_one_class)
+{
+    struct flow *f = classes_flow_start("subscriptionConsistency=share");
+    EXPECT_EQ(pop_for_client(f, SLICE("old"), 0, true), RESPONSE_POLLING_TIMEOUT);
+    EXPECT_EQ(pop_for_client(f, SLICE("new"), 1, true), RESPONSE_POLLING_TIMEOUT);
+    sim_run_for(f->sim, 2000);
+    struct class_report report = classes_of(f).classes.items[0];
+    EXPECT_EQ(report.clients.count, 2);
+    EXPECT_EQ(report.variants.count, 2);
+    EXPECT_EQ(report.variants.items[0].consumers, 1);
+    EXPECT_EQ(report.variants.items[1].consumers, 1);
+    flow_stop(f);
+}
+
+TEST(pop_classes, only_the_oldest_class_that_wants_it_gets_a_pending_retry_from_before_isolate)
+{
+    struct flow *f = classes_flow_start("subscriptionConsistency=warn");
+    classes_send(f, "A", 0, "x0");
+    pop_one(f, "*", "x0");
+    sim_run_for(f->sim, REVIVED_MS);
+    ack(f, pop_one(f, "*", "x0"));
+    classes_send(f, "A", 0, "x1");
+    pop_one(f, "*", "x1");
+    EXPECT_EQ(classes_set_mode(f, "isolate"), RESPONSE_SUCCESS);
+    expect_nothing(f, "z");
+    expect_nothing(f, "x");
+    expect_nothing(f, "x||y");
+    sim_run_for(f->sim, REVIVED_MS + 2000);
+    pop_one(f, "x", "x1");
+    expect_nothing(f, "x||y");
+    flow_stop(f);
+}
+
+/* Class "x" has popped x0 and x1, and has acknowledged only x1. Class "*" has finished
+ * `later_count` of the messages x0 to x2, and the first class is gone. */
+static struct flow *start_with_abandoned_pop(int32_t later_count)
+{
+    struct flow *f = start_with("x", "*");
+    struct pop_header first = pop_of(f, "x"), later = pop_of(f, "*");
+    classes_send(f, "A", 0, "x0");
+    classes_send(f, "A", 0, "x1");
+    first.invisible_time = 600000;
+    struct popped popped = pop_with(f, &first);
+    EXPECT_EQ(popped.count, 2);
+    ack(f, popped.messages[1]);
+    classes_send(f, "A", 0, "x2");
+    later.born_time = 0;
+    later.max_msg_nums = later_count;
+    popped = pop_with(f, &later);
+    for (size_t i = 0; i < popped.count; i++)
+        ack(f, popped.messages[i]);
+    later.queue_id = 1; /* These pops keep the class alive, and take nothing. */
+    for (int i = 0; i < 4; i++) {
+        sim_run_for(f->sim, CLASS_GONE_MS / 4);
+        EXPECT_EQ(pop_with(f, &later).count, 0);
+    }
+    return f;
+}
+
+TEST(pop_classes, a_class_that_returns_from_following_gets_its_unacknowledged_messages_again)
+{
+    struct flow *f = start_with_abandoned_pop(3);
+    EXPECT_EQ(classes_stored_offset(f, 0, "A", 0), 3);
+    struct popped popped = pop_tags(f, "x");
+    EXPECT_EQ(popped.count, 3);
+    EXPECT_TEXT(popped.messages[0].m.body, "x0");
+    flow_stop(f);
+}
+
+TEST(pop_classes, a_merge_that_moves_the_group_back_repeats_its_unacknowledged_messages)
+{
+    struct flow *f = start_with_abandoned_pop(1);
+    leave_isolate(f);
+    EXPECT_EQ(classes_of(f).classes.count, 0);
+    struct popped popped = pop_tags(f, "*");
+    EXPECT_EQ(popped.count, 3);
+    EXPECT_TEXT(popped.messages[0].m.body, "x0");
+    flow_stop(f);
+}
+
+TEST(pop_classes, a_successor_gets_what_a_class_sent_back_before_it_began_to_pop)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer old = consumer_join(f, "old", "A:x");
+    classes_send(f, "A", 0, "x0");
+    assert_string_equal(consumer_poll(&old), "x0");
+    struct class_consumer next = consumer_join(f, "next", "A:x||y");
+    consumer_fail_last(&old, 1);
+    consumer_leave(&old);
+    expect_nothing(f, "x");
+    sim_run_for(f->sim, CLASS_GONE_MS);
+    assert_string_equal(consumer_poll(&next), "x0");
+    consumer_leave(&next);
     flow_stop(f);
 }

@@ -1,5 +1,9 @@
 /* The default consistency mode, share, and how gone classes of mode isolate follow others. */
+#include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/classes/skips.h"
+#include "broker/stats/group_outcomes.h"
+#include "codec/stored/properties.h"
 #include "flow/consuming/classes_kit.h"
 #include "flow/operations/why_kit.h"
 
@@ -127,7 +131,7 @@ static struct fleet start_with(const char *first, const char *second)
 
 static int64_t count_stored_retries(struct fleet *s)
 {
-    return flow_pull(s->f, "%RETRY%G", 0, 0, "*").max;
+    return store_max_offset(s->f->broker->store, SLICE("%RETRY%G"), 0);
 }
 
 static int64_t count_skipped(struct flow *f)
@@ -687,4 +691,535 @@ TEST(following, a_java_consumer_that_skips_the_heartbeat_of_its_first_rebalance_
         EXPECT_EQ(pull_with_version(&s.each[0], 8), RESPONSE_SUBSCRIPTION_NOT_LATEST);
         stop(&s);
     }
+}
+
+TEST(following, a_class_that_returns_continues_where_a_reset_has_put_it)
+{
+    struct fleet s = replace_in_isolate("A:x", "A:*");
+    classes_reset(s.f, -1);
+    join(&s, 0, "A:x");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, FIRST, "");
+    stop(&s);
+}
+
+/* --- variants and their collectors --- */
+
+/* The consumers do not poll by themselves. `third` may be NULL. */
+static struct fleet start_idle(const char *first, const char *second, const char *third)
+{
+    struct fleet s = start();
+    join(&s, 0, first);
+    join(&s, 1, second);
+    if (third) join(&s, 2, third);
+    return s;
+}
+
+/* Lets time pass in which the consumers only send heartbeats. */
+static void stay_connected(struct fleet *s, int64_t ms)
+{
+    for (; ms > 0; ms -= 5000) {
+        sim_run_for(s->f->sim, 5000);
+        for (int i = 0; i < 4; i++) {
+            if (s->each[i].caller) consumer_subscribe(&s->each[i], s->each[i].subscription);
+        }
+        classes_of(s->f); /* The broker closes idle connections. */
+    }
+}
+
+/* Describes the first class as "UNION = EXPRESSION CONSUMERS COLLECTOR, ...". */
+static void expect_variants(struct flow *f, const char *text)
+{
+    struct class_list list = classes_of(f);
+    EXPECT(list.classes.count > 0);
+    const struct class_report *report = list.classes.items;
+    struct buf got = BUF_EMPTY;
+    buf_printf(&got, "%.*s =", SLICE_ARG(report->filters.items[0].expression));
+    for (size_t i = 0; i < report->variants.count; i++) {
+        const struct class_variant *variant = &report->variants.items[i];
+        buf_printf(&got, "%s %.*s %d %.*s", i ? "," : "",
+                   SLICE_ARG(variant->filters.items[0].expression), (int)variant->consumers,
+                   SLICE_ARG(variant->collector.n ? variant->collector : SLICE("-")));
+    }
+    EXPECT_TEXT(buf_slice(&got), text);
+    buf_done(&got);
+}
+
+static struct slice ended_expression(struct flow *f)
+{
+    struct ended_subscription ended;
+    return share_find_ended(f->broker, SLICE("G"), &ended) ? ended.expression : SLICE("none");
+}
+
+TEST(variants, the_lowest_client_id_of_each_widest_one_collects_while_another_is_in_use)
+{
+    struct fleet s = start();
+    join(&s, 0, "A:x");
+    join(&s, 2, "A:x||y");
+    join(&s, 1, "A:x||y");
+    expect_variants(s.f, "x || y = x 1 -, x || y 2 c1");
+    consumer_leave(&s.each[0]);
+    expect_variants(s.f, "x || y = x 0 -, x || y 2 -");
+    stop(&s);
+}
+
+TEST(variants, one_ends_a_minute_after_its_last_consumer_and_leaves_the_union)
+{
+    struct fleet s = start_idle("A:w||x", "A:w||y", "A:w||z");
+    stay_connected(&s, ABSENCE_MS);
+    consumer_leave(&s.each[2]);
+    stay_connected(&s, 55000);
+    expect_variants(s.f, "w || x || y || z = w || x 1 c0, w || y 1 c1, w || z 0 -");
+    stay_connected(&s, 10000);
+    expect_variants(s.f, "w || x || y = w || x 1 c0, w || y 1 c1");
+    EXPECT_TEXT(ended_expression(s.f), "w || z");
+    stop(&s);
+}
+
+TEST(variants, none_ends_while_all_consumers_are_away)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    consumer_leave(&s.each[0]);
+    consumer_leave(&s.each[1]);
+    stay_connected(&s, 2 * ABSENCE_MS);
+    expect_variants(s.f, "x || y = x 0 -, x || y 0 -");
+    stop(&s);
+}
+
+TEST(variants, the_one_that_was_used_last_stays_when_all_are_overdue)
+{
+    struct fleet s = start_idle("A:w||x", "A:w||y", NULL);
+    sim_run_for(s.f->sim, ROUND_MS);
+    consumer_leave(&s.each[0]);
+    EXPECT_EQ(consumer_subscribe(&s.each[1], ""), RESPONSE_SUCCESS);
+    stay_connected(&s, ABSENCE_MS);
+    EXPECT_TEXT(ended_expression(s.f), "w || x");
+    stop(&s);
+}
+
+TEST(variants, that_of_a_pop_counts_until_a_minute_after_its_poll_time)
+{
+    struct fleet s = start();
+    join(&s, 0, "A:x");
+    join(&s, 1, "A:x||z");
+    struct pop_header h = pop_fields(s.f);
+    h.topic = SLICE("A");
+    h.exp = SLICE("x||y");
+    h.poll_time = 20000;
+    EXPECT_EQ(pop_with(s.f, &h).code, RESPONSE_POLLING_TIMEOUT);
+    stay_connected(&s, 55000);
+    EXPECT_EQ(classes_of(s.f).classes.items[0].variants.count, 3);
+    stay_connected(&s, 10000);
+    EXPECT_EQ(classes_of(s.f).classes.items[0].variants.count, 2);
+    stop(&s);
+}
+
+TEST(variants, a_class_takes_copies_again_when_its_orderly_one_has_ended)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", "A:z");
+    lock_queues(&s.each[0], 0);
+    stay_connected(&s, 5000);
+    EXPECT(!share_serves_all(s.f->broker, SLICE("G")));
+    consumer_leave(&s.each[0]);
+    stay_connected(&s, ABSENCE_MS);
+    EXPECT(share_serves_all(s.f->broker, SLICE("G")));
+    stop(&s);
+}
+
+TEST(variants, a_member_that_reconnects_keeps_its_offsets_although_its_class_has_gained_one)
+{
+    struct fleet s = start_idle("A:x", "A:z", "A:x||y");
+    send_all(&s, "A", "x x");
+    consumer_leave(&s.each[0]);
+    join(&s, 0, "A:x");
+    EXPECT_EQ(consumer_pull_at(&s.each[0], 0, 1).count, 1);
+    stop(&s);
+}
+
+TEST(variants, a_group_that_becomes_isolated_has_none)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    EXPECT_EQ(classes_set_mode(s.f, "isolate"), RESPONSE_SUCCESS);
+    expect_variants(s.f, "x || y =");
+    stop(&s);
+}
+
+TEST(variants, of_two_gone_classes_only_the_one_that_went_on_adds_to_the_lag)
+{
+    struct fleet s = start_idle("A:x", "A:y", NULL);
+    consumer_leave(&s.each[0]);
+    stay_connected(&s, CLASS_GONE_MS);
+    consumer_leave(&s.each[1]);
+    stay_connected(&s, CLASS_GONE_MS);
+    EXPECT(!classes_adds_to_lag(s.f->broker, SLICE("G")));
+    EXPECT(classes_adds_to_lag(s.f->broker, classes_of(s.f).classes.items[1].stored_as));
+    stop(&s);
+}
+
+TEST(variants, broadcasting_consumers_each_get_their_own_tags)
+{
+    struct fleet s = start();
+    for (int i = 0; i < 2; i++) {
+        s.each[i] = consumer_connect(s.f, i ? "c1" : "c0");
+        s.each[i].model = MODEL_BROADCASTING;
+        EXPECT_EQ(consumer_subscribe(&s.each[i], i ? "A:y" : "A:x"), RESPONSE_SUCCESS);
+    }
+    send_all(&s, "A", "x y");
+    for (int i = 0; i < 2; i++) {
+        struct pulled pulled = consumer_pull_at(&s.each[i], 0, 0);
+        EXPECT_EQ(pulled.count, 1);
+        EXPECT_TEXT(pulled.messages[0].body, i ? "y0" : "x0");
+    }
+    stop(&s);
+}
+
+/* --- subscriptions that have ended --- */
+
+TEST(absences, none_begins_for_a_subscription_that_the_others_cover)
+{
+    /* The first of each row leaves. */
+    static const char *const rows[][3] = {{"A:=TAGS='x'", "A:*", "A:y"},
+                                          {"A:x||y", "A:w||x", "A:w||y"}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct fleet s = start_idle(rows[i][1], rows[i][2], rows[i][0]);
+        consumer_leave(&s.each[2]);
+        stay_connected(&s, ABSENCE_MS);
+        EXPECT_TEXT(ended_expression(s.f), "none");
+        stop(&s);
+    }
+}
+
+TEST(absences, a_superseded_class_leaves_no_copy_of_what_the_other_classes_have_consumed)
+{
+    struct fleet s = start_idle("A:x", "A:y", "A:x||y");
+    consumer_leave(&s.each[2]);
+    send_all(&s, "A", "x y");
+    run(&s, ROUND_MS);
+    stay_connected(&s, ABSENCE_MS + 5000);
+    EXPECT_EQ(classes_of(s.f).classes.count, 2);
+    run(&s, ROUND_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    stop(&s);
+}
+
+TEST(absences, a_group_without_offsets_has_missed_all_of_a_young_queue)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    s.f->stays_warm = true;
+    consumer_leave(&s.each[1]);
+    send_all(&s, "A", "y");
+    stay_connected(&s, ABSENCE_MS);
+    run(&s, ROUND_MS);
+    join(&s, 1, "A:x||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "y0 y1");
+    stop(&s);
+}
+
+/* Subscription "w||y" has ended, and the group has passed y0 and y1 since. */
+static struct fleet start_with_missed_messages(void)
+{
+    struct fleet s = start_idle("A:w||x", "A:w||y", NULL);
+    consumer_leave(&s.each[1]);
+    stay_connected(&s, ABSENCE_MS);
+    send_all(&s, "A", "y");
+    run(&s, ROUND_MS);
+    return s;
+}
+
+TEST(absences, a_reset_to_the_end_skips_the_missed_messages)
+{
+    struct fleet s = start_with_missed_messages();
+    classes_reset(s.f, -1);
+    join(&s, 1, "A:w||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "");
+    stop(&s);
+}
+
+static size_t count_cursors(struct flow *f)
+{
+    size_t count = 0;
+    const struct group_offsets *row;
+    for (size_t at = 0; (row = offsets_next(f->broker->offsets, &at));)
+        count += classes_is_handover(row->group);
+    return count;
+}
+
+TEST(absences, only_a_consumer_of_the_missed_messages_ends_one_and_no_cursor_is_left)
+{
+    struct fleet s = start_with_missed_messages();
+    uint64_t version = classes_file_version(s.f->broker);
+    stay_connected(&s, 5000);
+    EXPECT_EQ(classes_file_version(s.f->broker), version);
+    size_t cursors = count_cursors(s.f);
+    EXPECT(cursors > 0);
+    join(&s, 2, "A:w||z");
+    EXPECT_EQ(count_cursors(s.f), cursors);
+    join(&s, 1, "A:w||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "y0 y1");
+    EXPECT_EQ(count_cursors(s.f), 0);
+    /* Heartbeats that change nothing cause no write. */
+    version = classes_file_version(s.f->broker);
+    stay_connected(&s, 5000);
+    EXPECT_EQ(classes_file_version(s.f->broker), version);
+    stop(&s);
+}
+
+/* --- copies --- */
+
+/* Pulls queue 0 as the first consumer, and lets the copies be stored. Returns the next offset. */
+static int64_t pull_and_settle(struct fleet *s, int64_t offset)
+{
+    int64_t next = consumer_pull_at(&s->each[0], 0, offset).next;
+    sim_run_for(s->f->sim, ROUND_MS);
+    return next;
+}
+
+TEST(copies, one_read_stores_all_of_a_run_and_a_repeated_read_none)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    s.f->stays_warm = true;
+    send_all(&s, "A", "y y");
+    EXPECT_EQ(pull_and_settle(&s, 0), 0);
+    EXPECT_EQ(count_stored_retries(&s), 2);
+    EXPECT_EQ(pull_and_settle(&s, 0), 2);
+    send_all(&s, "A", "y");
+    EXPECT_EQ(pull_and_settle(&s, 2), 2);
+    EXPECT_EQ(pull_and_settle(&s, 0), 3);
+    EXPECT_EQ(count_stored_retries(&s), 3);
+    consumer_poll(&s.each[1]);
+    EXPECT_TEXT(properties_get(s.each[1].last.properties, SLICE("SKYLARK_PASSED_ON")), "1");
+    stop(&s);
+}
+
+TEST(copies, no_read_passes_a_message_while_its_copy_waits_for_the_disk)
+{
+    struct fleet s = start_in("flushDiskType=SYNC_FLUSH");
+    s.f->stays_warm = true;
+    EXPECT_EQ(classes_set_mode(s.f, "share"), RESPONSE_SUCCESS);
+    join(&s, 0, "A:x");
+    join(&s, 1, "A:x||y");
+    send_all(&s, "A", "y");
+    sim_process_delay_work(s.f->process, 1000);
+    EXPECT_EQ(pull_and_settle(&s, 0), 0);
+    EXPECT_EQ(pull_and_settle(&s, 0), 0);
+    sim_process_delay_work(s.f->process, 0);
+    sim_run_for(s.f->sim, SETTLE_MS);
+    EXPECT_EQ(pull_and_settle(&s, 0), 1);
+    stop(&s);
+}
+
+TEST(copies, those_of_a_deleted_topic_do_not_count_for_the_next_one)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    s.f->stays_warm = true;
+    for (int life = 1; life <= 2; life++) {
+        send_all(&s, "A", "y");
+        EXPECT_EQ(pull_and_settle(&s, 0), 0);
+        EXPECT_EQ(count_stored_retries(&s), life);
+        struct delete_topic_header h = {.topic = SLICE("A")};
+        EXPECT_EQ(flow_code(s.f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, "", NULL),
+                  0);
+        flow_make_topic(s.f, "A", CLASS_QUEUES);
+    }
+    stop(&s);
+}
+
+TEST(copies, a_later_one_does_not_bring_back_one_that_was_popped)
+{
+    struct fleet s = start_popping("x", "x||y", false);
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "x1");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "x4");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", false), "y2");
+    classes_send(s.f, "A", 0, "y5");
+    EXPECT_TEXT(pop_bodies(s.f, "x", false), "");
+    EXPECT_TEXT(pop_bodies(s.f, "x||y", false), "y5");
+    stop(&s);
+}
+
+TEST(copies, a_read_that_may_need_one_looks_at_256_messages)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    classes_send_many(s.f, 300, "z");
+    s.f->stays_warm = true;
+    EXPECT_EQ(pull_and_settle(&s, 0), 256);
+    stop(&s);
+}
+
+/* --- whose turn a queue is --- */
+
+static bool only_waits(struct fleet *s, int i)
+{
+    struct broker *b = s->f->broker;
+    const struct client *client =
+        members_consumer_by_id(&b->members, SLICE("G"), slice_text(s->each[i].id));
+    struct message_queue queue = {SLICE("A"), SLICE("broker-a"), 0};
+    return share_only_waits(b, SLICE("G"), rpc_conn_id(client->conn), &queue);
+}
+
+/* Returns the group's offset in queue 0 after a consumer's commit. */
+static int64_t offset_after_commit(struct fleet *s, int i, int64_t offset)
+{
+    consumer_commit_at(&s->each[i], "A", 0, offset);
+    return classes_stored_offset(s->f, 0, "A", 0);
+}
+
+TEST(turns, a_collector_gets_no_more_of_a_claimed_queue_and_hands_it_over_at_its_commit)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    struct class_consumer *owner = &s.each[0], *collector = &s.each[1];
+    send_all(&s, "A", "x x");
+    EXPECT_EQ(consumer_pull_at(collector, 0, 0).count, 2);
+    int32_t held = consumer_begin_long_pull(collector, 2);
+    sim_run_for(s.f->sim, 10);
+    struct pulled claim = consumer_await_pull(owner, consumer_begin_long_pull(owner, 0), ROUND_MS);
+    EXPECT_EQ(claim.code, RESPONSE_PULL_NOT_FOUND);
+    EXPECT(only_waits(&s, 0) && !only_waits(&s, 1));
+    send_all(&s, "A", "x");
+    EXPECT_EQ(consumer_await_pull(collector, held, ROUND_MS).code, RESPONSE_PULL_RETRY_IMMEDIATELY);
+    EXPECT_EQ(consumer_pull_committing(collector, 2), RESPONSE_PULL_NOT_FOUND);
+    claim = consumer_pull_at(owner, 0, 0);
+    EXPECT_EQ(claim.code, RESPONSE_PULL_RETRY_IMMEDIATELY);
+    assert_string_equal(claim.remark, "NO_MATCHED_MESSAGE");
+    EXPECT_EQ(claim.next, 2);
+    EXPECT_EQ(consumer_pull_at(owner, 0, 2).count, 1);
+    stop(&s);
+}
+
+TEST(turns, only_the_holder_commits_backwards_or_beyond_what_was_pulled)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    send_all(&s, "A", "x x");
+    EXPECT_EQ(consumer_pull_at(&s.each[0], 0, 0).count, 2);
+    send_all(&s, "A", "x");
+    EXPECT_EQ(offset_after_commit(&s, 1, 3), 0);
+    EXPECT_EQ(offset_after_commit(&s, 1, 2), 2);
+    EXPECT_EQ(offset_after_commit(&s, 1, 1), 2);
+    EXPECT_EQ(offset_after_commit(&s, 0, 1), 1);
+    stop(&s);
+}
+
+TEST(turns, a_member_takes_a_queue_that_its_holder_has_stopped_pulling_and_repeats_the_uncommitted)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", "A:x");
+    send_all(&s, "A", "x");
+    EXPECT_EQ(consumer_pull_at(&s.each[0], 0, 0).count, 1);
+    EXPECT_EQ(consumer_pull_at(&s.each[2], 0, 0).code, RESPONSE_PULL_NOT_FOUND);
+    sim_run_for(s.f->sim, 1600);
+    EXPECT_EQ(consumer_pull_at(&s.each[2], 0, 0).count, 1);
+    stop(&s);
+}
+
+TEST(turns, a_long_poll_from_before_the_difference_holds_its_queue)
+{
+    struct fleet s = start();
+    join(&s, 0, "A:x");
+    int32_t held = consumer_begin_long_pull(&s.each[0], 0);
+    sim_run_for(s.f->sim, SETTLE_MS);
+    join(&s, 1, "A:x||y");
+    EXPECT_EQ(consumer_pull_at(&s.each[1], 0, 0).code, RESPONSE_PULL_NOT_FOUND);
+    EXPECT(only_waits(&s, 1));
+    send_all(&s, "A", "x");
+    EXPECT_EQ(consumer_await_pull(&s.each[0], held, ROUND_MS).code,
+              RESPONSE_PULL_RETRY_IMMEDIATELY);
+    EXPECT_EQ(consumer_pull_at(&s.each[0], 0, 0).count, 1);
+    stop(&s);
+}
+
+TEST(turns, the_pull_of_a_holder_waits_a_second_and_only_briefly_for_a_copy)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    struct class_consumer *holder = &s.each[0];
+    int32_t held = consumer_begin_long_pull(holder, 0);
+    EXPECT_EQ(consumer_await_pull(holder, held, 900).code, -1);
+    EXPECT_EQ(consumer_await_pull(holder, held, 200).code, RESPONSE_PULL_NOT_FOUND);
+    held = consumer_begin_long_pull(holder, 0);
+    sim_run_for(s.f->sim, 10);
+    classes_send(s.f, "A", 0, "y0");
+    EXPECT(consumer_await_pull(holder, held, ROUND_MS).code != -1);
+    stop(&s);
+}
+
+/* --- mode warn counts what it skips --- */
+
+static struct fleet start_in_warn(void)
+{
+    struct fleet s = start_in("subscriptionConsistency=warn");
+    join(&s, 0, "A:x");
+    join(&s, 1, "A:y");
+    return s;
+}
+
+/* Reports a read of queue 0 that matched nothing, and returns the group's total. */
+static int64_t count_after_read(struct flow *f, int64_t begin, int64_t end)
+{
+    struct read_result result = {.status = READ_NO_MATCH, .next_offset = end};
+    skips_note_read(f->broker, NULL, &(struct group_queue){SLICE("G"), SLICE("A"), 0}, begin,
+                    &result);
+    return count_skipped(f);
+}
+
+TEST(skips, each_offset_that_was_read_counts_once_also_when_the_record_wraps)
+{
+    struct fleet s = start_in_warn();
+    EXPECT_EQ(count_after_read(s.f, 0, 2), 2);
+    EXPECT_EQ(count_after_read(s.f, 5, 7), 4);
+    EXPECT_EQ(count_after_read(s.f, 0, 2), 4);
+    EXPECT_EQ(count_after_read(s.f, SKIP_OFFSETS, SKIP_OFFSETS + 1), 5);
+    stop(&s);
+}
+
+TEST(skips, counting_ends_a_second_after_the_consumers_agree)
+{
+    struct fleet s = start_in_warn();
+    EXPECT_EQ(count_after_read(s.f, 0, 2), 2);
+    consumer_leave(&s.each[1]);
+    sim_run_for(s.f->sim, 1000);
+    EXPECT_EQ(count_after_read(s.f, 2, 4), 2);
+    stop(&s);
+}
+
+TEST(skips, a_message_that_the_client_drops_does_not_count_as_finished)
+{
+    struct fleet s = start_in_warn();
+    classes_send(s.f, "A", 0, "x0");
+    classes_send(s.f, "A", 0, "y0");
+    classes_send(s.f, "A", 1, "y1");
+    consumer_poll(&s.each[0]);
+    consumer_poll(&s.each[1]);
+    EXPECT_EQ(classes_count_outcomes(s.f, "A", DELIVERY_SKIPPED), 2);
+    EXPECT_EQ(classes_count_outcomes(s.f, "A", DELIVERY_FINISHED), 1);
+    stop(&s);
+}
+
+/* --- notices to rebalance --- */
+
+TEST(variants, a_new_subscription_makes_the_group_rebalance_and_a_repeated_one_does_not)
+{
+    struct fleet s = start_idle("A:x", "A:x||y", NULL);
+    consumer_count_notices(&s.each[0], ROUND_MS);
+    EXPECT_EQ(consumer_subscribe(&s.each[1], "A:x||y"), RESPONSE_SUCCESS);
+    EXPECT_EQ(consumer_count_notices(&s.each[0], ROUND_MS), 0);
+    EXPECT_EQ(consumer_subscribe(&s.each[1], "A:x||z"), RESPONSE_SUCCESS);
+    EXPECT(consumer_count_notices(&s.each[0], ROUND_MS) > 0);
+    stop(&s);
+}
+
+TEST(sharing, a_group_of_ten_hears_of_a_change_within_milliseconds)
+{
+    enum { MEMBERS = 10 };
+    struct fleet s = start();
+    struct class_consumer members[MEMBERS];
+    char ids[MEMBERS][16];
+    for (int i = 0; i < MEMBERS; i++) {
+        if (i) consumer_count_notices(&members[0], 10);
+        snprintf(ids[i], sizeof ids[i], "c%d", i);
+        members[i] = consumer_join(s.f, ids[i], "A:x");
+    }
+    EXPECT_EQ(consumer_count_notices(&members[0], 10), 1);
+    for (int i = 0; i < MEMBERS; i++)
+        consumer_leave(&members[i]);
+    stop(&s);
 }

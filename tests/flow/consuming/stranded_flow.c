@@ -178,6 +178,26 @@ TEST(stranded, only_the_class_that_popped_gets_the_retry)
     flow_stop(f);
 }
 
+TEST(stranded, a_class_that_has_begun_to_pop_gets_its_retry_beside_a_class_that_pulls)
+{
+    struct flow *f = classes_flow_start(NULL);
+    struct class_consumer other = consumer_join(f, "other", "B:*");
+    struct class_consumer c = consumer_join(f, "c", "A:*");
+    fail_one(&c, "A");
+    consumer_leave(&c);
+    size_t count = 0;
+    for (int i = 0; i < STEPS; i++) {
+        EXPECT(!consumer_subscribe(&other, "B:*"));
+        struct popped got = pop(f, "A", false);
+        if (got.count) EXPECT(!pop_ack(f, "G", &got.messages[0]));
+        count += got.count;
+        sim_run_for(f->sim, STEP_MS);
+    }
+    EXPECT_EQ(count, 1);
+    consumer_leave(&other);
+    flow_stop(f);
+}
+
 /* --- what the tools say --- */
 
 static struct slice ask(struct flow *f, int32_t code, const char *body)
