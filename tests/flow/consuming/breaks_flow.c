@@ -2,6 +2,7 @@
 #include "flow/consuming/pop_kit.h"
 
 #include "broker/breaks/table.h"
+#include "broker/state.h"
 #include "codec/body/body_loss.h"
 #include "codec/handle/message_id.h"
 #include "flow/definitions/kinds_kit.h"
@@ -20,6 +21,7 @@ struct consumer {
     int64_t next;
     int64_t consumed;
     enum consume_from from;
+    bool lite_broadcasts;
 };
 
 static void send_some(struct flow *f, int count, const char *properties, const char *body)
@@ -40,24 +42,35 @@ static void recreate(struct flow *f)
     flow_make_topic(f, "T", 1);
 }
 
-static void join(struct flow *f, const struct consumer *c)
+static void send_heartbeat(struct flow *f, const struct consumer *c)
 {
     struct subscription all;
     EXPECT_OK(subscription_parse(SLICE("T"), SLICE("*"), &f->arena, &all));
     struct heartbeat_consumer member = {
         .group = SLICE("G"),
         .type = c->style == LITE ? CONSUME_ACTIVELY : CONSUME_PASSIVELY,
-        .model = c->style == BROADCAST ? MODEL_BROADCASTING : MODEL_CLUSTERING,
+        .model =
+            c->style == BROADCAST || c->lite_broadcasts ? MODEL_BROADCASTING : MODEL_CLUSTERING,
         .from = c->from,
         .subscriptions = {&all, 1},
     };
     struct heartbeat beat = {.client_id = slice_text(c->id), .consumers = {&member, 1}};
     struct buf body = BUF_EMPTY;
-    caller_close(f->caller);
-    f->caller = caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT);
     bean_encode(&heartbeat_bean, &beat, JSON_RAW, &body);
     answer_free(caller_call(f->caller, REQUEST_HEART_BEAT, NULL, NULL, buf_slice(&body)));
     buf_done(&body);
+}
+
+static void reconnect(struct flow *f)
+{
+    caller_close(f->caller);
+    f->caller = caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT);
+}
+
+static void join(struct flow *f, const struct consumer *c)
+{
+    reconnect(f);
+    send_heartbeat(f, c);
 }
 
 static void commit(struct flow *f, const struct consumer *c)
@@ -673,4 +686,251 @@ TEST(breaks, a_topic_at_its_limit_forgets_a_start_first_and_never_its_deletion)
     EXPECT(loss->newer == newest);
     EXPECT_EQ(table.saved_count + table.start_count, BREAKS_PER_TOPIC_MAX);
     break_table_done(&table);
+}
+
+/* --- what the table records --- */
+
+enum { DAY_MS = 24 * 3600 * 1000, EXPIRY_MS = 75000 };
+
+/* Returns the lines of the broker's table that begin with the prefix and end with the suffix. */
+static int count_lines(struct flow *f, const char *prefix, const char *suffix)
+{
+    struct answer *reply = caller_call(f->caller, REQUEST_GET_TOPIC_BREAKS, NULL, NULL, SLICE(""));
+    struct slice rest = reply->frame.body, line, tail = slice_text(suffix);
+    int count = 0;
+    while (rest.n && slice_split(&rest, '\n', &line)) {
+        count += slice_starts(line, slice_text(prefix)) && line.n >= tail.n &&
+                 slice_eq(slice_skip(line, line.n - tail.n), tail);
+    }
+    answer_free(reply);
+    return count;
+}
+
+static void restart_with_table(struct flow *f, struct slice text)
+{
+    flow_free_broker(f);
+    EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/config/topicBreaks", text));
+    flow_restart(f);
+}
+
+/* Group G has committed the OLD messages of T. */
+static struct flow *start_consumed(void)
+{
+    struct flow *f = begin(NOTHING).flow;
+    send_some(f, OLD, "", "old");
+    pair_commit(f, "T", OLD);
+    return f;
+}
+
+/* The same topic has been deleted since, and has 8 new messages. */
+static struct flow *start_recreated(void)
+{
+    struct flow *f = start_consumed();
+    recreate(f);
+    send_some(f, 8, "", "new");
+    return f;
+}
+
+/* Asks for the group's offset as a consumer does, and not as a tool. */
+static void query_offset(struct flow *f, const char *group, int32_t queue_id)
+{
+    struct query_offset_header h = {
+        .consumer_group = slice_text(group), .topic = SLICE("T"), .queue_id = queue_id};
+    flow_code(f, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL);
+}
+
+/* Commits, waits for the reply, and returns the offset that the broker has then. */
+static int64_t offset_after_commit(struct flow *f, int64_t offset)
+{
+    struct update_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("T"), .commit_offset = offset};
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, "", NULL), 0);
+    return offsets_query(f->broker->offsets, SLICE("T"), SLICE("G"), 0);
+}
+
+TEST(break_table, keeps_the_highest_stale_offset_that_a_group_has_shown)
+{
+    struct flow *f = start_recreated();
+    EXPECT_EQ(count_lines(f, "reader 5 0 0 G", ""), 1);
+    for (int64_t offset = 7; offset >= 6; offset--) {
+        struct consumer c = {PUSH, "c", offset, offset};
+        join(f, &c);
+        EXPECT_EQ(pull_once(f, &c).code, RESPONSE_PULL_OFFSET_MOVED);
+        EXPECT_EQ(count_lines(f, "reader 7 0 0 G", ""), 1);
+    }
+    flow_stop(f);
+}
+
+TEST(break_table, a_clean_start_concerns_the_consumed_topics_and_a_crash_all)
+{
+    struct flow *f = start_consumed();
+    EXPECT(!flow_is_there(f, "/store/config/topicBreaks")); /* The first start concerned none. */
+    flow_make_topic(f, "Unread", 1);
+    flow_restart(f);
+    EXPECT_EQ(count_lines(f, "start", " T"), 1);
+    EXPECT_EQ(count_lines(f, "", " Unread"), 0);
+    flow_crash(f);
+    EXPECT_EQ(count_lines(f, "crash", " Unread"), 1);
+    flow_stop(f);
+}
+
+TEST(break_table,
+     a_start_is_a_loss_if_a_break_lies_beyond_the_log_but_only_while_the_table_has_room)
+{
+    static const struct {
+        int log_offset, deletions;
+        const char *kind;
+    } rows[] = {{0, 1, "start"}, {1000000, 1, "loss"}, {1000000, BREAKS_SAVED_MAX / 2, "crash"}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct flow *f = start_consumed();
+        struct buf text = BUF_EMPTY;
+        for (int k = 0; k < rows[i].deletions; k++)
+            buf_printf(&text, "deletion %d 4000000000000 0 Gone%d\n", rows[i].log_offset, k);
+        buf_put_text(&text, "end\n");
+        restart_with_table(f, buf_slice(&text));
+        EXPECT_EQ(count_lines(f, rows[i].kind, " T"), 1);
+        buf_done(&text);
+        flow_stop(f);
+    }
+}
+
+TEST(break_table, an_earlier_start_stays_for_an_unverified_reader_of_a_queue_that_has_grown)
+{
+    enum { COMMITS, VERIFIED, BROADCASTS, JOINS_LATER, READERS };
+    for (int reader = COMMITS; reader < READERS; reader++) {
+        struct flow *f = begin(NOTHING).flow;
+        struct buf text = BUF_EMPTY;
+        send_some(f, OLD, "", "x");
+        if (reader < BROADCASTS) pair_commit(f, "T", 1);
+        if (reader >= BROADCASTS)
+            buf_printf(&text, "broadcaster %d 4000000000000 1 T@G@c\n",
+                       reader == JOINS_LATER ? 8 : 6);
+        buf_printf(&text, "start 0 7 7 T\nqueue 0 2\n%send\n",
+                   reader == VERIFIED ? "reader 0 1 0 G\n" : "");
+        restart_with_table(f, buf_slice(&text));
+        EXPECT_EQ(count_lines(f, "start 0 7 7 T", ""), reader == COMMITS || reader == BROADCASTS);
+        buf_done(&text);
+        flow_stop(f);
+    }
+}
+
+TEST(break_table, a_recent_crash_stays_for_unknown_readers_of_a_queue_that_has_grown)
+{
+    static const struct {
+        int age_minutes, end;
+        bool stays;
+    } rows[] = {{9, OLD - 1, true}, {11, OLD - 1, false}, {9, OLD, false}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct flow *f = begin(NOTHING).flow;
+        struct buf text = BUF_EMPTY;
+        send_some(f, OLD, "", "x");
+        long long at_ms = tasks_wall_ms(rpc_tasks(f->loop)) - rows[i].age_minutes * 60000LL;
+        buf_printf(&text, "crash 0 %lld 1 T\nqueue 0 %d\nend\n", at_ms, rows[i].end);
+        restart_with_table(f, buf_slice(&text));
+        EXPECT_EQ(count_lines(f, "crash", " T"), rows[i].stays);
+        buf_done(&text);
+        flow_stop(f);
+    }
+}
+
+TEST(break_table, a_query_of_its_offset_verifies_a_reader_unless_a_stale_offset_may_be_around)
+{
+    struct flow *f = start_consumed();
+    flow_restart(f);
+    query_offset(f, "Unknown", 0);
+    query_offset(f, "G", 1);
+    EXPECT_EQ(count_lines(f, "reader", ""), 0);
+    query_offset(f, "G", 0);
+    EXPECT_EQ(count_lines(f, "reader 0 1 0 G", ""), 1);
+    restart_with_table(f, SLICE("loss 0 4000000000000 0 T\nqueue 0 5\nreader 9 0 0 G\nend\n"));
+    query_offset(f, "G", 0);
+    EXPECT_EQ(count_lines(f, "reader 9 0 0 G", ""), 1);
+    flow_stop(f);
+}
+
+TEST(break_table, breaks_expire_after_30_days_except_a_deletion_with_older_waiting_messages)
+{
+    struct flow *f = start_consumed();
+    struct buf text = BUF_EMPTY;
+    send_some(f, 1, "DELAY=18", "waits");
+    long long later = log_offset_of(flow_send(f, "T", 0, "", "x"));
+    buf_printf(&text, "deletion 0 1 1 Before\ndeletion %lld 1 1 After\nloss %lld 1 1 Lost\nend\n",
+               later, later);
+    restart_with_table(f, buf_slice(&text));
+    sim_run_for(f->sim, EXPIRY_MS);
+    EXPECT_EQ(count_lines(f, "deletion", " Before"), 0);
+    EXPECT_EQ(count_lines(f, "deletion", " After"), 1);
+    EXPECT_EQ(count_lines(f, "loss", " Lost"), 0);
+    buf_done(&text);
+    flow_stop(f);
+}
+
+static int count_broadcasters_on_day(struct flow *f, int64_t day)
+{
+    sim_process_set_clock(f->process, day * DAY_MS);
+    sim_run_for(f->sim, EXPIRY_MS);
+    reconnect(f);
+    return count_lines(f, "broadcaster", "");
+}
+
+TEST(break_table, a_broadcaster_is_remembered_for_30_days_after_its_last_pull)
+{
+    struct flow *f = begin(NOTHING).flow;
+    struct consumer c = {BROADCAST, "c"};
+    consume(f, &c);
+    EXPECT_EQ(count_broadcasters_on_day(f, 29), 1);
+    consume(f, &c);
+    EXPECT_EQ(count_broadcasters_on_day(f, 58), 1);
+    EXPECT_EQ(count_broadcasters_on_day(f, 60), 0);
+    flow_stop(f);
+}
+
+/* --- which offsets are trusted --- */
+
+TEST(stale_offsets, a_commit_counts_after_a_deletion_only_up_to_what_was_delivered_since)
+{
+    struct flow *f = start_recreated();
+    reconnect(f); /* A consumer that ends commits without a heartbeat. */
+    EXPECT(offset_after_commit(f, 3) <= 0);
+    struct consumer c = {PUSH, "c"};
+    join(f, &c);
+    c.consumed = OLD;
+    EXPECT_EQ(pull_once(f, &c).next, 4);
+    EXPECT(flow_offset(f, "G", "T", 0) <= 0);
+    EXPECT_EQ(offset_after_commit(f, 4), 4);
+    flow_stop(f);
+}
+
+TEST(stale_offsets, a_lite_pull_is_checked_before_its_first_heartbeat_and_a_plain_pull_is_not)
+{
+    struct flow *f = start_consumed();
+    flow_restart(f);
+    send_some(f, 8, "", "new");
+    EXPECT_EQ(flow_pull(f, "T", 0, OLD + 2, "*").code, RESPONSE_SUCCESS);
+    EXPECT_EQ(pull_once(f, &(struct consumer){LITE, "c", OLD + 2}).code,
+              RESPONSE_PULL_OFFSET_MOVED);
+    flow_stop(f);
+}
+
+TEST(stale_offsets, a_lite_pull_consumer_that_turns_out_to_broadcast_continues)
+{
+    struct flow *f = start_recreated();
+    struct consumer c = {LITE, "c", .lite_broadcasts = true};
+    c.next = pull_once(f, &c).next;
+    send_heartbeat(f, &c);
+    EXPECT_EQ(pull_once(f, &c).count, 4);
+    flow_stop(f);
+}
+
+TEST(stale_offsets, a_lookup_counts_for_a_minute_whatever_is_looked_up_after_it)
+{
+    struct flow *f = start_recreated();
+    struct max_offset_header last = {.topic = SLICE("T")};
+    for (int i = 0; i < 3; i++) {
+        EXPECT_EQ(flow_code(f, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &last, "", NULL), 0);
+        send_some(f, 1, "", "new");
+    }
+    sim_run_for(f->sim, 55000);
+    EXPECT_EQ(consume(f, &(struct consumer){BROADCAST, "new", .next = 8}), 3);
+    flow_stop(f);
 }
