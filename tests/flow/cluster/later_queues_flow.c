@@ -3,6 +3,9 @@
 #include "flow/consuming/group_kit.h"
 
 #include "base/memory_budget.h"
+#include "broker/classes/classes.h"
+#include "broker/start_offsets/new_queues.h"
+#include "broker/state.h"
 #include "codec/body/body_classes.h"
 #include "codec/body/body_heartbeat.h"
 #include "codec/body/body_route.h"
@@ -14,6 +17,9 @@
 enum { A, B, SENT = 5, MEMORY_BYTES = 200 << 20, FILLER_BYTES = 3 << 20, UNKNOWN_REQUEST = 89999 };
 
 static bool has_old_peers, has_java_name_server, peers_refuse, class_replies_are_lost;
+
+static int class_queries, broadcaster_queries;
+static int32_t broadcaster_reply_code; /* 0: the peer's own */
 
 static void deliver_error(void *ctx, err_t e, const struct rpc_reply *reply)
 {
@@ -60,6 +66,15 @@ void __wrap_rpc_peer_request(struct rpc_peer *peer, const struct rpc_request *re
     if (class_replies_are_lost && sent.kind == &get_classes_kind) {
         sent.ctx = memcpy(must_alloc(sizeof *request), request, sizeof *request);
         sent.done = deliver_error;
+    }
+    class_queries += sent.kind == &get_classes_kind;
+    if (sent.code == REQUEST_GET_BROADCAST_CONSUMERS) {
+        broadcaster_queries++;
+        if (broadcaster_reply_code) sent.code = UNKNOWN_REQUEST;
+        if (broadcaster_reply_code == RESPONSE_NO_PERMISSION) {
+            sent.ctx = memcpy(must_alloc(sizeof *request), request, sizeof *request);
+            sent.done = deliver_refusal;
+        }
     }
     __real_rpc_peer_request(peer, &sent);
 }
@@ -476,6 +491,78 @@ TEST(new_queues, a_consumer_that_was_away_is_sent_back_once_also_after_restarts)
     }
 }
 
+/* The first member reads a queue of broker A, and a round notices that. */
+static void read_queue(struct team *t, int32_t queue_id)
+{
+    EXPECT_EQ(pull(t->members[0].links[A], queue_id, 0), 0);
+    sim_run_for(t->world->sim, 2000);
+}
+
+TEST(new_queues, a_second_extension_holds_those_of_the_first_and_keeps_what_was_read)
+{
+    struct team *t = start_broadcasting(1);
+    world_topic_at(t->world, A, "L", 3, "");
+    read_queue(t, 1);
+    world_topic_at(t->world, A, "L", 4, "");
+    read_queue(t, 2);
+    expect_route(t, 4, 1);
+    read_queue(t, 3);
+    expect_route(t, 4, 4);
+    team_stop(t);
+}
+
+TEST(new_queues, those_that_are_removed_again_hold_nothing_back)
+{
+    struct team *t = start_broadcasting(1);
+    world_topic_at(t->world, A, "L", 4, "");
+    world_topic_at(t->world, A, "L", 2, "");
+    expect_route(t, 2, 1);
+    read_queue(t, 1);
+    expect_route(t, 2, 2);
+    team_stop(t);
+}
+
+TEST(new_queues, a_broker_that_cannot_or_may_not_list_its_consumers_is_asked_once)
+{
+    static const int32_t codes[] = {RESPONSE_REQUEST_CODE_NOT_SUPPORTED, RESPONSE_NO_PERMISSION};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        struct team *t = start();
+        broadcaster_reply_code = codes[i];
+        broadcaster_queries = 0;
+        world_topic_at(t->world, B, "L", 1, "");
+        sim_run_for(t->world->sim, 5000);
+        broadcaster_reply_code = 0;
+        EXPECT_EQ(broadcaster_queries, 1);
+        team_stop(t);
+    }
+}
+
+TEST(new_queues, a_change_of_the_permission_by_an_old_route_keeps_those_that_were_held)
+{
+    struct team *t = start_broadcasting(1);
+    world_topic_at(t->world, A, "L", 2, "");
+    read_queue(t, 1);
+    sim_run_for(t->world->sim, 15000);
+    struct topic_config wanted = {
+        .name = SLICE("L"), .read_queues = 2, .write_queues = 1, .perm = PERM_READ};
+    new_queues_amend_update(t->world->brokers[A].broker, &wanted);
+    EXPECT_EQ(wanted.write_queues, 2);
+    team_stop(t);
+}
+
+TEST(later_queues, a_new_broker_asks_again_until_it_can_show_the_lag)
+{
+    struct team *t = start();
+    start_groups(t);
+    peers_refuse = true;
+    world_topic_at(t->world, B, "L", 1, "");
+    sim_run_for(t->world->sim, 2000);
+    peers_refuse = false;
+    sim_run_for(t->world->sim, 12000);
+    EXPECT_EQ(offsets_query(t->world->brokers[B].broker->offsets, SLICE("L"), SLICE("G"), 0), 0);
+    team_stop(t);
+}
+
 TEST(new_queues, a_change_of_the_permission_keeps_the_held_ones)
 {
     struct team *t = start_broadcasting(1);
@@ -573,6 +660,18 @@ TEST(later_queues, a_class_is_moved_back_when_the_old_broker_answers_after_a_res
     team_stop(t);
 }
 
+TEST(later_queues, a_class_stops_asking_when_the_other_broker_answers_that_it_is_new)
+{
+    struct team *t = start_classes();
+    join(t, 2, "a", MODEL_CLUSTERING);
+    class_queries = 0;
+    t->members[2].tags = "c"; /* Only broker B hears of this. */
+    team_connect(t, 2, B);
+    sim_run_for(t->world->sim, 15000);
+    EXPECT_EQ(class_queries, 1);
+    team_stop(t);
+}
+
 /* --- a canary with the tag b that has stopped before broker B came --- */
 
 static void run_with_stable_class(struct team *t, int seconds)
@@ -634,6 +733,21 @@ TEST(missed_canary, the_heir_gets_what_was_sent_since_it_began_on_a_new_or_retur
         EXPECT_EQ(count_inherited(t), SENT);
         team_stop(t);
     }
+}
+
+TEST(missed_canary, a_survey_that_finds_nothing_new_writes_no_class_file)
+{
+    struct team *t = start();
+    team_admin(t, "group update G --consistency isolate --heir oldest", ADMIN_FINE, "");
+    join(t, 0, "a", MODEL_CLUSTERING);
+    join(t, 1, "b", MODEL_CLUSTERING);
+    sim_run_for(t->world->sim, 2000);
+    uint64_t version = classes_file_version(t->world->brokers[A].broker);
+    class_queries = 0;
+    sim_run_for(t->world->sim, 12000);
+    EXPECT(class_queries > 0);
+    EXPECT_EQ(classes_file_version(t->world->brokers[A].broker), version);
+    team_stop(t);
 }
 
 TEST(missed_canary, the_heir_gets_what_it_has_passed_when_the_old_broker_is_back)

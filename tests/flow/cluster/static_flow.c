@@ -1,5 +1,6 @@
 /* Static topics on three brokers, made and moved by the admin commands. */
 #include "admin/admin.h"
+#include "base/text.h"
 #include "broker/state.h"
 #include "codec/logical_queue.h"
 #include "codec/stored/record.h"
@@ -321,4 +322,78 @@ TEST(static_topic, a_former_broker_forgets_a_queue_only_if_it_has_none_of_its_me
         if (has_message) expect_pulled(C, pull(C, 0, 0), RESPONSE_SUCCESS, 1, "first");
         stop();
     }
+}
+
+/* A number of the reply to a pull of queue 1, which must have this code and no message "beyond". */
+static int64_t pull_field(int broker, int64_t offset, const char *tags, int32_t code, const char *field)
+{
+    struct pull_header h = {.consumer_group = SLICE("G"), .topic = SLICE("S"), .queue_id = 1, .queue_offset = offset, .max_msg_nums = 32};
+    int64_t number;
+    h.sys_flag = SUBSCRIBES;
+    h.subscription = slice_text(tags);
+    struct answer *a = caller_call(w->brokers[broker].caller, REQUEST_PULL_MESSAGE, &pull_kind, &h, NOTHING);
+    EXPECT_EQ(a->frame.code, code);
+    EXPECT(!text_contains(a->frame.body, "beyond"));
+    EXPECT(slice_to_i64(frame_get(&a->frame, slice_text(field)), &number));
+    answer_free(a);
+    return number;
+}
+
+TEST(static_topic, a_pull_gets_logical_offsets_also_without_a_match_and_in_an_old_segment)
+{
+    start();
+    move_there_and_back();
+    EXPECT_EQ(pull_field(A, 20000, "other", RESPONSE_PULL_RETRY_IMMEDIATELY, "nextBeginOffset"), 20001);
+    EXPECT_EQ(pull_field(A, 0, "other", RESPONSE_PULL_RETRY_IMMEDIATELY, "nextBeginOffset"), 1);
+    EXPECT_EQ(pull_field(A, 20000, "*", RESPONSE_SUCCESS, "maxOffset"), 20001);
+    EXPECT_EQ(pull_field(A, 0, "*", RESPONSE_SUCCESS, "maxOffset"), 20000);
+    stop();
+}
+
+TEST(static_topic, a_segment_with_an_end_offset_hides_what_its_queue_has_after_that)
+{
+    start();
+    for (int i = 0; i < 3; i++) EXPECT_EQ(send_to(A, i < 2 ? "within" : "beyond"), i);
+    EXPECT_EQ(map_at(B, LATER, "{'bname':'broker-a','gen':0,'queueId':1,'logicOffset':0,'endOffset':2}," SEGMENT(b, 1, 10000)), 0);
+    EXPECT_EQ(pull_field(B, 0, "*", RESPONSE_SUCCESS, "nextBeginOffset"), 2);
+    EXPECT_EQ(pull_field(B, 2, "*", RESPONSE_PULL_RETRY_IMMEDIATELY, "nextBeginOffset"), 10000);
+    stop();
+}
+
+TEST(static_topic, only_a_send_may_leave_the_choice_of_a_queue_to_the_broker)
+{
+    start();
+    struct send_header send = {.producer_group = SLICE("P"), .topic = SLICE("S"), .default_topic = SLICE("TBW102"), .queue_id = -1};
+    struct max_offset_header end = {.topic = SLICE("S"), .queue_id = -1};
+    EXPECT_EQ(ask(A, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &send, "x", "queueOffset"), 0);
+    EXPECT_EQ(ask(A, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &end, NULL, "offset"), -RESPONSE_NOT_LEADER_FOR_QUEUE);
+    stop();
+}
+
+TEST(static_topic, the_upper_boundary_of_a_segment_s_first_time_lies_in_that_segment)
+{
+    start();
+    EXPECT_EQ(send_to(A, "first"), 0);
+    admin("remappingStaticTopic -t S -b broker-a,broker-b", ADMIN_FINE, "1 broker-b 0 1 10000\n");
+    sim_run_for(w->sim, 1000);
+    EXPECT_EQ(send_to(B, "second"), 10000);
+    struct earliest_time_header physical = {.topic = SLICE("S"), .queue_id = 0};
+    header_set(&physical, earliest_time, lo);
+    int64_t stored_ms = ask(B, REQUEST_GET_EARLIEST_MSG_STORETIME, &earliest_time_kind, &physical, NULL, "timestamp");
+    struct search_offset_header h = {.topic = SLICE("S"), .queue_id = 1, .timestamp = stored_ms, .boundary_type = SLICE("upper")};
+    EXPECT_EQ(ask(B, REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, &search_offset_kind, &h, NULL, "offset"), 10000);
+    h.timestamp--;
+    EXPECT_EQ(ask(B, REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, &search_offset_kind, &h, NULL, "offset"), 0);
+    stop();
+}
+
+TEST(static_topic, a_new_group_starts_a_young_queue_at_0_unless_it_declines)
+{
+    start();
+    EXPECT_EQ(send_to(A, "first"), 0);
+    struct query_offset_header h = {.consumer_group = SLICE("G"), .topic = SLICE("S"), .queue_id = 1}, declines = h;
+    header_set(&declines, query_offset, set_zero_if_not_found);
+    EXPECT_EQ(ask(A, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &declines, NULL, "offset"), -RESPONSE_QUERY_NOT_FOUND);
+    EXPECT_EQ(ask(A, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, NULL, "offset"), 0);
+    stop();
 }

@@ -2,6 +2,7 @@
 #include "flow/cluster/static_kit.h"
 
 #include "broker/classes/classes.h"
+#include "broker/forwarding.h"
 #include "codec/stored/properties.h"
 
 enum { TIDIED_MS = 320000 };
@@ -419,6 +420,25 @@ TEST(static_pop, a_refused_late_message_is_popped_after_its_old_segment_was_drop
         join("G", "*"); /* A silent client would expire. */
     }
     expect_drained("G", "*", "long");
+    team_stop(team);
+}
+
+static void note_position(void *position, const struct forwarding *reader)
+{
+    *(int64_t *)position = reader->position;
+}
+
+TEST(static_pop, the_forwarder_tells_backups_its_position_once_it_has_one)
+{
+    int64_t position = INT64_MIN;
+    start(1);
+    EXPECT_EQ(send_delayed("S", ""), 0);
+    static_move(team, "broker-b");
+    static_each_forwarding(world->brokers[BROKER_A].broker, note_position, &position);
+    EXPECT_EQ(position, INT64_MIN);
+    sim_run_for(world->sim, 15000);
+    static_each_forwarding(world->brokers[BROKER_A].broker, note_position, &position);
+    EXPECT_EQ(position, 1);
     team_stop(team);
 }
 
