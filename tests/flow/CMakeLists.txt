@@ -22,6 +22,7 @@ flow_program(flow_test
     store/cold_flow.c
     consuming/group_flow.c
     consuming/offset_flow.c
+    consuming/queue_progress_flow.c
     sending/frame_flow.c
     store/trouble_flow.c
     operations/extreme_flow.c
@@ -38,6 +39,7 @@ flow_program(flow_test
     sending/came_flow.c
     sending/delivery_kit.c replication/failover_kit.c
     consuming/retry_flow.c
+    consuming/replay_flow.c
     operations/quota_flow.c
     operations/rates_flow.c
     operations/operator_kit.c
@@ -77,7 +79,9 @@ flow_program(flow_test
     consuming/pop_revive_flow.c
     consuming/pop_scan_flow.c
     consuming/pop_snapshot_flow.c
+    consuming/order_state_flow.c
     consuming/pop_wait_flow.c
+    consuming/long_poll_flow.c
     sending/wire_flow.c
   USES flow_kit)
 
@@ -168,6 +172,7 @@ flow_program(pair_flow_test
     store/retention_flow.c
     cluster/name_servers_flow.c operations/ports_flow.c operations/walk_flow.c store/table_journal_flow.c
     operations/dispatch_flow.c operations/table_growth_flow.c replication/old_slaves_flow.c storage/tier_kit.c store/write_gate_flow.c
+    consuming/slave_classes_flow.c
   USES flow_kit namesrv fake_object_store)
 
 flow_program(transaction_model

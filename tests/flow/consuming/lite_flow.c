@@ -3,6 +3,7 @@
 
 #include "base/memory_budget.h"
 #include "broker/lite/table.h"
+#include "broker/stats/group_outcomes.h"
 #include "codec/body/body_lite.h"
 #include "codec/body/body_loss.h"
 #include "codec/stored/properties.h"
@@ -726,6 +727,7 @@ TEST(lite, tools_see_topics_groups_and_clients)
     ask_bean(f, REQUEST_GET_BROKER_LITE_INFO, NULL, NULL, &lite_overview_bean, &o);
     EXPECT_EQ(o.queues, 2);
     EXPECT_EQ(o.subscriptions, 2);
+    EXPECT_EQ(o.events, 1);
     EXPECT_TEXT(o.topics.items[0].name, "P");
     EXPECT_EQ(o.topics.items[0].number, 30);
     EXPECT_TEXT(o.groups.items[0].texts.items[0], "G");
@@ -760,6 +762,9 @@ TEST(lite, tools_see_topics_groups_and_clients)
     ask_bean(f, REQUEST_GET_LITE_GROUP_INFO, &lite_group_kind, &gh, &lite_group_info_bean, &group);
     EXPECT_EQ(group.lag, 2);
     EXPECT_EQ(group.progress->broker_offset, 3);
+    EXPECT_EQ(group.progress->last_ms, p.messages[0].store_ms);
+    const struct outcome_window *outcomes = map_get(group_outcomes_windows(f->broker, SLICE("G")), SLICE("P"));
+    EXPECT_EQ(outcome_window_count(outcomes, DELIVERY_FINISHED), 1);
     char remark[200];
     ph.topic = SLICE("T");
     EXPECT_EQ(flow_code(f, REQUEST_GET_PARENT_TOPIC_INFO, &lite_parent_kind, &ph, NULL, remark), RESPONSE_TOPIC_NOT_EXIST);
@@ -1054,4 +1059,122 @@ TEST(lite, records_beyond_64_mib_are_not_saved)
     for (int i = 0; i < 65; i++) lite_table_remove(&table, rows[i]);
     EXPECT_OK(saver_done(&table.saver));
     flow_stop(f);
+}
+
+/* --- several groups, limits and starts --- */
+
+static struct lite_popped pop_as_group(struct flow *f, const char *group)
+{
+    struct pop_lite_header h = fields(f, group);
+    h.consumer_group = slice_text(group);
+    return pop_with(f, &h);
+}
+
+TEST(lite, each_group_of_a_lite_topic_gets_its_message_and_loses_it_with_the_parent)
+{
+    static const char *const groups[] = {"G", "H"};
+    struct flow *f = start();
+    make_group(f, "H", "");
+    for (int i = 0; i < 2; i++) {
+        EXPECT_EQ(subscribe_more(f, f->caller, "PARTIAL_ADD", groups[i], groups[i], "a", "", NULL), RESPONSE_SUCCESS);
+        EXPECT_EQ(pop_as_group(f, groups[i]).count, 0);
+    }
+    send(f, "a", "x");
+    for (int i = 0; i < 2; i++) EXPECT_EQ(pop_as_group(f, groups[i]).count, 1);
+    struct delete_topic_header h = {.topic = SLICE("P")};
+    struct lite_overview overview;
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, NULL, NULL), RESPONSE_SUCCESS);
+    ask_bean(f, REQUEST_GET_BROKER_LITE_INFO, NULL, NULL, &lite_overview_bean, &overview);
+    EXPECT_EQ(overview.subscriptions, 0);
+    flow_stop(f);
+}
+
+TEST(lite, a_new_group_starts_a_young_lite_topic_at_its_first_message_or_else_at_its_last)
+{
+    for (int checks = 0; checks < 2; checks++) {
+        struct flow *f = start_with((const char *[]){on[0], on[1], checks ? NULL : "initPopOffsetByCheckMsgInMem=false", NULL});
+        for (int i = 0; i < 3; i++) send(f, "a", "x");
+        sim_run_for(f->sim, 1000);
+        subscribe(f, "COMPLETE_ADD", "c", "a");
+        EXPECT_EQ(pop(f, "c").count, checks ? 3 : 1);
+        flow_stop(f);
+    }
+}
+
+TEST(lite, a_pop_keeps_to_the_broker_s_byte_limit)
+{
+    struct flow *f = start_with((const char *[]){on[0], on[1], "maxTransferBytesOnMessageInMemory=1", NULL});
+    subscribe(f, "COMPLETE_ADD", "c", "a");
+    for (int i = 0; i < 3; i++) send(f, "a", "x");
+    EXPECT_EQ(pop(f, "c").count, 1);
+    flow_stop(f);
+}
+
+TEST(lite, a_notification_without_room_to_wait_says_so)
+{
+    struct flow *f = start_with((const char *[]){on[0], on[1], "maxPopPollingSize=0", NULL});
+    struct notification_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("P"), .queue_id = -1, .poll_time = 5000, .is_lite = true, .lite_client_id = SLICE("c")};
+    header_set(&h, notification, is_lite);
+    subscribe(f, "COMPLETE_ADD", "c", "a");
+    struct answer *a = caller_call(f->caller, REQUEST_NOTIFICATION, &notification_kind, &h, SLICE(""));
+    EXPECT_TEXT(frame_get(&a->frame, SLICE("pollingFull")), "true");
+    answer_free(a);
+    flow_stop(f);
+}
+
+TEST(lite, a_complete_list_that_changes_nothing_writes_nothing)
+{
+    struct flow *f = start_with((const char *[]){on[0], on[1], "flushDiskType=SYNC_FLUSH", NULL});
+    subscribe(f, "COMPLETE_ADD", "c", "a,b");
+    EXPECT_SYNCS(f, true, 0, subscribe(f, "COMPLETE_ADD", "c", "a,b"));
+    flow_stop(f);
+}
+
+TEST(lite, an_eviction_outlasts_the_periodic_check_of_subscriptions)
+{
+    struct flow *f = start_with((const char *[]){on[0], on[1], "liteSubscriptionCheckInterval=1000", NULL});
+    make_group(f, "G", ",\"+lite.sub.model\":\"Exclusive\"");
+    subscribe(f, "PARTIAL_ADD", "x", "e");
+    subscribe(f, "PARTIAL_ADD", "y", "e");
+    sim_run_for(f->sim, 25000);
+    subscribe(f, "COMPLETE_ADD", "x", "e");
+    send(f, "e", "first");
+    EXPECT_EQ(pop(f, "x").count, 0);
+    EXPECT_EQ(pop(f, "y").count, 1);
+    flow_stop(f);
+}
+
+TEST(lite, tools_get_the_lite_topics_with_the_highest_lag_first)
+{
+    struct flow *f = start();
+    subscribe(f, "COMPLETE_ADD", "c", "a,b,c");
+    for (const char *name = "aabbbc"; *name; name++) send(f, (char[]){*name, 0}, "x");
+    EXPECT_EQ(pop(f, "c").count, 6);
+    struct lite_group_header h = {.group = SLICE("G"), .top_k = 3};
+    struct lite_group_info group;
+    header_set(&h, lite_group, top_k);
+    ask_bean(f, REQUEST_GET_LITE_GROUP_INFO, &lite_group_kind, &h, &lite_group_info_bean, &group);
+    EXPECT_EQ(group.by_lag.count, 3);
+    for (int i = 0; i < 3; i++) EXPECT_EQ(group.by_lag.items[i].lag, 3 - i);
+    flow_stop(f);
+}
+
+TEST(lite, a_message_in_flight_blocks_its_lite_topic_after_a_start_unless_the_log_has_lost_it)
+{
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        struct flow *f = start();
+        char text[200];
+        send(f, "a", "kept");
+        long long now_ms = tasks_wall_ms(rpc_tasks(f->loop));
+        snprintf(text, sizeof text, "{\"table\":{\"%%LMQ%%$P$a@G\":{\"0\":{\"o\":[%d],\"i\":600000,\"l\":%lld,\"popTime\":%lld}}}}",
+                 is_lost ? 1 : 0, now_ms, now_ms);
+        flow_free_broker(f);
+        EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/config/consumerOrderInfo.json", slice_text(text)));
+        flow_restart(f);
+        subscribe(f, "COMPLETE_ADD", "c", "a");
+        send(f, "a", "new");
+        EXPECT_EQ(pop(f, "c").count, is_lost ? 2 : 0);
+        flow_stop(f);
+    }
 }

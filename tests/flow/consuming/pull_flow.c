@@ -212,3 +212,49 @@ TEST(pull, a_group_that_is_too_far_behind_may_consume_no_more_when_that_is_wante
     EXPECT_EQ(flow_pull_header(f, &h).code, RESPONSE_NO_PERMISSION);
     flow_stop(f);
 }
+
+static struct pull_header pull_of(const char *tags, int32_t count)
+{
+    return (struct pull_header){
+        .topic = SLICE("T"), .consumer_group = SLICE("G"), .max_msg_nums = count, .sys_flag = 4, .subscription = slice_text(tags)};
+}
+
+TEST(pull, only_lite_pulls_are_forbidden_when_they_are_turned_off)
+{
+    struct flow *f = flow_start((const char *[]){"litePullMessageEnable=false", NULL});
+    struct pull_header h = pull_of("*", 1);
+    flow_make_topic(f, "T", 1);
+    EXPECT_EQ(flow_code(f, REQUEST_LITE_PULL_MESSAGE, &pull_kind, &h, NULL, NULL), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(flow_pull_header(f, &h).code, RESPONSE_PULL_NOT_FOUND);
+    flow_stop(f);
+}
+
+TEST(pull, a_filter_passes_as_many_entries_as_were_asked_for_but_at_least_the_configured_ones)
+{
+    struct flow *f = flow_start((const char *[]){"maxFilterMessageSize=60", NULL});   /* 3 entries */
+    f->stays_warm = true;
+    flow_make_topic(f, "T", 1);
+    for (int i = 0; i < 8; i++) flow_send(f, "T", 0, "TAGS=B", "x");
+    struct pull_header few = pull_of("A", 1), many = pull_of("A", 5);
+    EXPECT_EQ(flow_pull_header(f, &few).next, 3);
+    EXPECT_EQ(flow_pull_header(f, &many).next, 5);
+    flow_stop(f);
+}
+
+TEST(pull, a_reply_keeps_to_the_lower_of_the_broker_s_and_the_client_s_byte_limit)
+{
+    static const struct { int32_t asked_bytes; size_t count; } rows[] = {{0, 3}, {2500, 2}, {100000, 3}};
+    static char body[1000];
+    struct flow *f = flow_start((const char *[]){"maxTransferBytesOnMessageInMemory=3900", NULL});
+    f->stays_warm = true;
+    memset(body, 'x', sizeof body - 1);
+    flow_make_topic(f, "T", 1);
+    for (int i = 0; i < 5; i++) flow_send(f, "T", 0, "", body);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct pull_header h = pull_of("*", 32);
+        h.max_msg_bytes = rows[i].asked_bytes;
+        header_set(&h, pull, max_msg_bytes);
+        EXPECT_EQ(flow_pull_header(f, &h).count, rows[i].count);
+    }
+    flow_stop(f);
+}
