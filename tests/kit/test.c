@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
-enum { TESTS_MAX = 1000 };
+enum { TESTS_MAX = 2000 };
 static struct CMUnitTest tests[TESTS_MAX];
 static size_t count;
 
