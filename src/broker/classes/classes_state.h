@@ -92,6 +92,7 @@ struct subscription_class {
     bool has_logged_peer; /* that it waits for one of `lacking_peers` */
     bool pops;          /* its last read was a pop; only its first pop causes a write of the file */
     bool popped;        /* it has popped since the broker started */
+    bool lost_member;   /* a consumer has left it since its last pop */
     bool departed;      /* a consumer has left it in a way that may be temporary */
     bool gone;          /* it has had no consumer for the grace time */
     bool retired;       /* dropped; the record stays until its retries are handed over */
@@ -356,6 +357,11 @@ bool class_matches(const struct subscription_class *class, struct slice topic,
 /* Returns class_matches(), or true for an inherited message of one of the class's topics. */
 bool class_accepts(const struct subscription_class *class, struct slice topic,
                    struct slice properties);
+
+/* Returns whether the class filters the topic by other tags than the message's. Clients and proxies
+ * check the tags of popped messages again, so no pop can bring it, even if it is inherited. */
+bool class_pop_discards(const struct subscription_class *class, struct slice topic,
+                        struct slice properties);
 
 /* Returns whether `wide` subscribes to every message that `narrow` subscribes to. */
 bool class_covers(const struct subscription_set *wide, const struct subscription_class *narrow);

@@ -142,7 +142,9 @@ static bool has_other_receiver(const struct transfer *t, const struct message *m
         const struct subscription_class *other = group->classes[i];
         is_older &= other != t->to;
         if (other->merged || !other->pops || !(is_older || class_has_group_name(other))) continue;
-        if (class_matches(other, t->origin, m->properties)) return true;
+        if (class_accepts(other, t->origin, m->properties) &&
+            !class_pop_discards(other, t->origin, m->properties))
+            return true;
     }
     return false;
 }
@@ -158,6 +160,15 @@ static bool is_passed_on(const struct transfer *t, const struct message *m, stru
     return classes_gets_retry(t->from, m->properties) && !gets_it_anyway;
 }
 
+/* Returns why no pop could get a retry that is moved, or DEAD_NOT. */
+static enum dead_letter_reason find_obstacle(const struct transfer *t, const struct message *m,
+                                             struct slice origin)
+{
+    if (t->from || is_for_pulls(t)) return DEAD_NOT;
+    if (!topics_find(t->table->broker->topics, origin)) return DEAD_NO_TOPIC;
+    return t->to && class_pop_discards(t->to, origin, m->properties) ? DEAD_OTHER_TAG : DEAD_NOT;
+}
+
 static err_t store_copy(const struct transfer *t, const struct message *m, struct slice origin)
 {
     struct classes *table = table_of(t);
@@ -165,9 +176,9 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
     if (t->absence) return catch_up_copy(t, m, on_stored, table);
     struct copy_target target = {group_of(t), t->cursor, origin, is_for_pulls(t), !t->from};
     if (t->from) target.reader = t->to ? class_stored_as(t->to) : target.group;
-    /* No pop can get a retry whose topic is not here, and it must not hold up those behind it. */
-    if (!t->from && !target.is_for_pulls && !topics_find(b->topics, origin))
-        return copies_store_dead_letter(b, &target, m, DEAD_NO_TOPIC, on_stored, table);
+    /* Such a retry must neither be skipped nor hold up those behind it. */
+    enum dead_letter_reason obstacle = find_obstacle(t, m, origin);
+    if (obstacle) return copies_store_dead_letter(b, &target, m, obstacle, on_stored, table);
     struct buf properties = BUF_EMPTY;
     if (t->from)
         put_properties(t, m, origin, &properties);

@@ -56,9 +56,7 @@ static bool can_inherit(const struct subscription_class *class, struct slice top
     if (class->gone) return false;
     /* A message that was sent straight to the retry topic has no topic. */
     if (!class->pops) return (filter || !topic.n) && reads_retry_topic(class);
-    /* Clients and proxies check the tags of popped messages again, and discard the others. */
-    return filter &&
-           (!subscription_is_tag(filter->type) || class_matches(class, topic, properties));
+    return filter && !class_pop_discards(class, topic, properties);
 }
 
 const struct subscription_class *heir_find(const struct subscription_class *from,

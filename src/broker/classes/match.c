@@ -98,6 +98,13 @@ bool class_accepts(const struct subscription_class *class, struct slice topic,
     return find_matcher(class, topic) && properties_get(properties, SLICE(INHERITED_PROPERTY)).n;
 }
 
+bool class_pop_discards(const struct subscription_class *class, struct slice topic,
+                        struct slice properties)
+{
+    const struct class_matcher *matcher = find_matcher(class, topic);
+    return matcher && !matcher->sql && !matcher_matches(matcher, properties);
+}
+
 /* --- other subscriptions --- */
 
 static bool covers_filter(const struct class_filter *wide, const struct subscription *narrow)

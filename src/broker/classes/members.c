@@ -145,6 +145,7 @@ void class_group_recount(struct class_group *group, uint64_t from_id,
         if (class->variant_count > 1) variants_recount(class);
         if (class->retired || class->members >= before) continue;
         class_note_consumer(class, tasks_wall_ms(class_broker(class)->tasks));
+        class->lost_member = true;
         bool outgrown = to && class->set->id == from_id && class_covers(to->set, class);
         if (!outgrown) {
             class->departed = true;

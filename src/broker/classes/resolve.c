@@ -313,6 +313,7 @@ static void note_pop(struct subscription_class *class)
 {
     if (!class->pops && !class->popped) class_file_mark(class->group);
     class->pops = class->popped = true;
+    class->lost_member = false;
 }
 
 err_t classes_resolve_pop(struct broker *b, const struct call *call,

@@ -136,11 +136,15 @@ static bool move_retries(struct classes *table, struct slice reader, struct slic
     return has_begun;
 }
 
-/* A class without consumers keeps its retries for its successors and heirs. */
+/* A class without consumers keeps its retries for its successors and heirs. That begins before it
+ * is gone, because the pops of a consumer that has left say nothing about the next one. */
 static bool may_have_retries(const struct classes *table, const struct group_offsets *row)
 {
     const struct subscription_class *class = class_by_storage_name(table, row->group);
-    return !topic_name_is_retry(row->topic) && !(class && (class->gone || class->retired));
+    if (topic_name_is_retry(row->topic)) return false;
+    if (!class) return true;
+    bool is_empty = class->lost_member && !class->members;
+    return !class->gone && !class->retired && !is_empty;
 }
 
 void stranded_continue(void *ctx)

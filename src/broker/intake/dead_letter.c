@@ -21,6 +21,7 @@ struct slice dead_letter_reason_text(enum dead_letter_reason why)
     case DEAD_TOO_LARGE: return SLICE("its properties leave no room for those of a retry");
     case DEAD_NO_RETRY_QUEUE: return SLICE("the group has retryQueueNums=0");
     case DEAD_NO_TOPIC: return SLICE("the group pops, and its topic is not on this broker");
+    case DEAD_OTHER_TAG: return SLICE("the group pops, and subscribes to other tags");
     case DEAD_NOT: break;
     }
     return (struct slice){NULL, 0};

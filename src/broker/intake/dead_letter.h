@@ -7,7 +7,7 @@
 #include "broker/state.h"
 
 /* Why a message became a dead letter; kept with it as the property DLQ_REASON. */
-enum dead_letter_reason { DEAD_NOT, DEAD_TRIED_OFTEN, DEAD_AS_ASKED, DEAD_IN_ORDER, DEAD_TOO_LARGE, DEAD_NO_RETRY_QUEUE, DEAD_NO_TOPIC };
+enum dead_letter_reason { DEAD_NOT, DEAD_TRIED_OFTEN, DEAD_AS_ASKED, DEAD_IN_ORDER, DEAD_TOO_LARGE, DEAD_NO_RETRY_QUEUE, DEAD_NO_TOPIC, DEAD_OTHER_TAG };
 struct slice dead_letter_reason_text(enum dead_letter_reason why);
 
 /* In a dead letter: "true" if its group had popped the message, "false" if it had pulled it. */

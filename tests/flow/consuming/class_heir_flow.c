@@ -254,6 +254,62 @@ TEST(class_heir, that_pops_gets_a_push_retry_that_is_due_after_the_drop)
     flow_stop(f);
 }
 
+static int64_t count_stored(struct flow *f, const char *topic)
+{
+    struct max_offset_header h = {.topic = slice_text(topic)};
+    struct answer *a =
+        caller_call(f->caller, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE(""));
+    struct query_offset_reply_header reply;
+    EXPECT_OK(header_decode(&query_offset_reply_kind, &a->frame, &reply));
+    answer_free(a);
+    return reply.offset;
+}
+
+static void pop_with_tag_x(struct scene *s, int seconds)
+{
+    for (int i = 0; i < seconds; i += 5) {
+        struct pop_header pop = pop_fields(s->flow);
+        pop.topic = SLICE("A");
+        pop.exp_type = SLICE("TAG");
+        pop.exp = SLICE("x");
+        EXPECT_EQ(pop_with(s->flow, &pop).count, 0);
+        sim_run_for(s->flow->sim, 5000);
+    }
+}
+
+static struct scene start_with_unread_copy(void)
+{
+    struct scene s = start(NULL, "A:x");
+    assert_string_equal(consumer_poll(&s.stable), "");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    sim_run_for(s.flow->sim, 70000);
+    EXPECT_EQ(count_stored(s.flow, "%RETRY%G"), 1);
+    return s;
+}
+
+TEST(class_heir, an_unread_copy_waits_when_the_last_consumer_pops_and_leaves)
+{
+    struct scene s = start_with_unread_copy();
+    pop_with_tag_x(&s, 5);
+    consumer_leave(&s.stable);
+    sim_run_for(s.flow->sim, 70000);
+    s.stable = consumer_join(s.flow, "stable", "A:x");
+    expect_later(&s, "g1");
+    stop(&s);
+}
+
+TEST(class_heir, an_unread_copy_becomes_a_dead_letter_when_only_pops_with_tags_remain)
+{
+    struct scene s = start_with_unread_copy();
+    consumer_leave(&s.stable);
+    classes_watch_log();
+    pop_with_tag_x(&s, 90);
+    classes_expect_log("the group pops, and subscribes to other tags");
+    EXPECT_EQ(count_stored(s.flow, "%DLQ%G"), 1);
+    flow_stop(s.flow);
+}
+
 TEST(class_heir, a_message_without_room_for_a_copy_becomes_a_dead_letter)
 {
     static char properties[32768] = "TAGS\1g\2pad\1";
