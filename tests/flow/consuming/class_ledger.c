@@ -86,6 +86,22 @@ void ledger_join(struct ledger *l, int class_id)
     l->members[class_id]++;
 }
 
+void ledger_rewind_to_unacknowledged(struct ledger *l, int class_id)
+{
+    if (l->has_heirs) return;
+    for (int i = 0; i < l->attempt_count; i++) {
+        struct ledger_attempt *a = &l->attempts[i];
+        if (a->class_id != class_id || a->reconsume_times || !a->must_return) continue;
+        a->is_rewound = true;
+        const struct ledger_message *first = &l->messages[a->message];
+        for (struct ledger_message *m = l->messages + a->message;
+             m < l->messages + l->message_count; m++) {
+            if (m->topic == first->topic && m->queue == first->queue)
+                m->delivered_to &= ~bit(class_id);
+        }
+    }
+}
+
 void ledger_leave(struct ledger *l, int class_id)
 {
     if (--l->members[class_id] > 0) {
@@ -153,6 +169,11 @@ static void deliver_original(struct ledger *l, int class_id, int message)
         fail_msg("class %d received message %d, which the group had passed", class_id, message);
     }
     m->delivered_to |= bit(class_id);
+    for (int i = 0; i < l->attempt_count; i++) {
+        struct ledger_attempt *a = &l->attempts[i];
+        if (a->is_rewound && a->class_id == class_id && a->message == message)
+            a->must_return = false;
+    }
     int64_t *position = &l->position[class_id][m->topic][m->queue];
     if (matches(class_id, m) && *position <= m->queue_offset) {
         *position = m->queue_offset + 1;
@@ -176,7 +197,8 @@ static int rank_attempt(const struct ledger *l, const struct ledger_attempt *a, 
     if (!is_own && !is_inherited) {
         return RANK_COPY;
     }
-    return RANK_COPY + 1 + is_own + 2 * a->must_return;
+    /* Another class can explain an orphaned attempt too, so that is kept for it. */
+    return RANK_COPY + 1 + !a->orphaned + 2 * is_own + 4 * a->must_return;
 }
 
 static void deliver_retry(struct ledger *l, int class_id, int message, int32_t reconsume_times)

@@ -42,6 +42,7 @@ struct ledger_attempt {
     bool must_return, may_return, has_returned;
     unsigned stand_ins; /* it need not return once the message has reached one of these classes */
     bool orphaned;      /* its class has been without members since then */
+    bool is_rewound;    /* the original may come again in place of the retry */
     bool anonymous;     /* the broker cannot know its class: any matching class may get it */
 };
 
@@ -69,6 +70,10 @@ void ledger_add_message(struct ledger *l, int topic, int queue, int tag, int64_t
 /* Notes a new member. A new class must receive the matching messages that the running classes
  * have yet to receive, and none that every class has passed. */
 void ledger_join(struct ledger *l, int class_id);
+
+/* Notes that a gone class of pops returns. If it has followed a successor meanwhile, each queue is
+ * delivered again from its first unacknowledged message (invariant SC15). */
+void ledger_rewind_to_unacknowledged(struct ledger *l, int class_id);
 
 /* Notes that a member has left. Its class keeps what it is owed. */
 void ledger_leave(struct ledger *l, int class_id);

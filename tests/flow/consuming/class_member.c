@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { RECONSUME_TIMES_MAX = 3, PULL_COMMITS = 1, ACK_MARGIN_MS = 100 };
+enum { RECONSUME_TIMES_MAX = 3, PULL_COMMITS = 1, ACK_MARGIN_MS = 100, GRACE_MS = 15000 };
 
 const char *const stream_names[STREAMS] = {"A", "B", "%RETRY%G"};
 
@@ -458,6 +458,9 @@ void class_member_start(struct class_member *m, struct class_world *w, int class
     snprintf(m->client_id, sizeof m->client_id, "%c%03d", 'a' + (int)draw(m, 26),
              w->started_members++);
     subscribe(m, class_id);
+    bool was_gone =
+        !w->ledger.members[class_id] && sim_now_ms(w->flow->sim) - w->left_ms[class_id] >= GRACE_MS;
+    if (w->pops && was_gone) ledger_rewind_to_unacknowledged(&w->ledger, class_id);
     ledger_join(&w->ledger, class_id);
 }
 
@@ -487,5 +490,6 @@ void class_member_stop(struct class_member *m, bool clean)
     }
     caller_close(m->caller);
     m->caller = NULL;
+    m->world->left_ms[m->class_id] = sim_now_ms(m->world->flow->sim);
     ledger_leave(&m->world->ledger, m->class_id);
 }

@@ -24,6 +24,7 @@ struct class_world {
     bool prompt;          /* no faults; members commit after each pull */
     uint32_t fail_chance; /* percent of deliveries */
     int started_members;
+    int64_t left_ms[CLASSES]; /* when a member last left each class */
 };
 
 struct pulled_queue {
