@@ -559,6 +559,25 @@ TEST(pop_groups, are_known_after_any_end)
     }
 }
 
+TEST(pop_groups, a_kill_undoes_a_shortened_invisible_time_only_without_sync_flush)
+{
+    for (int syncs = 0; syncs < 2; syncs++) {
+        struct flow *f = start(syncs ? sync_flush : (const char *const[]){"flushDiskType=ASYNC_FLUSH", NULL});
+        send_in(f, "a", "a0");
+        struct popped p = pop_groups(f, "1", 1);
+        flow_restart(f);   /* saves the invisible time of 10 s */
+        EXPECT_EQ(pop_change(f, "G", &p.messages[0], 1000), RESPONSE_SUCCESS);
+        flow_crash(f);
+        sim_run_for(f->sim, 1100);
+        if (!syncs) {
+            EXPECT_EQ(pop_groups(f, "2", 1).count, 0);
+            sim_run_for(f->sim, 9000);
+        }
+        consume_one(f, "a0");
+        flow_stop(f);
+    }
+}
+
 TEST(pop_groups, a_notification_knows_of_groups_that_are_free)
 {
     struct flow *f = start(NULL);

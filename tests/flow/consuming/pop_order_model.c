@@ -25,6 +25,8 @@ struct one {
     bool sure;                       /* of OUT: nobody else may have it; of ACKED: it does not come again */
     int64_t until_ms;                /* of OUT */
     int64_t early_ms;                /* ... or so much before: a change counts from when it came, and is answered when it is on disk */
+    int64_t longest_ms;              /* the latest deadline that consumerOrderInfo.json may have for it */
+    int64_t restored_ms;             /* a kill may have brought that deadline back; 0 once a pop has replaced it */
     int64_t acked_ms;
     int attempt;                     /* of OUT: the number of its pop */
     struct popped_message message;
@@ -53,6 +55,11 @@ static void tell(const struct run *r, const char *what, int64_t a, int64_t b)
 }
 
 static bool same_class(const struct run *r, const struct one *a, const struct one *b) { return !r->by_groups || a->key == b->key; }
+
+static void note_deadline(struct one *it, int64_t until_ms)
+{
+    if (until_ms > it->longest_ms) it->longest_ms = until_ms;
+}
 
 /* --- what comes out --- */
 
@@ -107,7 +114,8 @@ static void take(struct run *r, const struct popped *p, size_t at, int attempt)
     it->state = OUT;
     it->sure = true;
     it->until_ms = p->reply.pop_time + p->reply.invisible_time;
-    it->early_ms = 0;
+    it->early_ms = it->restored_ms = 0;
+    note_deadline(it, it->until_ms);
     it->attempt = attempt;
     it->message = *m;
 }
@@ -121,7 +129,7 @@ static void only_these(struct run *r, const struct popped *p)
             struct one *o = &r->lines[q].messages[k];
             int class = r->by_groups ? o->key : 0;
             if (is_in(p, p->count, q, k)) restarted[class] = true;
-            else if (restarted[class]) o->state = UNSEEN;
+            else if (restarted[class]) o->state = UNSEEN, o->restored_ms = 0;
         }
     }
 }
@@ -135,7 +143,7 @@ static bool has_something(const struct run *r, int32_t queue_id)
         bool free = it->state == UNSEEN;
         for (int64_t o = 0; free && o < line->count; o++) {
             const struct one *other = &line->messages[o];
-            bool may_be_out = other->state == OUT && other->until_ms + SLACK_MS > now(r);
+            bool may_be_out = (other->state == OUT && other->until_ms + SLACK_MS > now(r)) || other->restored_ms + SLACK_MS > now(r);
             free = !(same_class(r, it, other) && (may_be_out || (other->state == ACKED && !other->sure) || other->until_ms == UNHEARD_MS));
         }
         if (free) return true;
@@ -207,6 +215,7 @@ static void change_one(struct run *r)
     EXPECT_EQ(pop_change(r->f, "G", &it->message, ms), RESPONSE_SUCCESS);
     it->until_ms = now(r) + ms;
     it->early_ms = now(r) - begun_ms;
+    note_deadline(it, it->until_ms);
     tell(r, "changed", it->message.handle.offset, ms);
 }
 
@@ -239,20 +248,35 @@ static void reset(struct run *r)
         struct one *it = &r->lines[q].messages[k];
         it->state = k < to ? ACKED : UNSEEN;
         it->sure = true;
-        it->until_ms = 0;
+        it->until_ms = it->longest_ms = it->restored_ms = 0;
         it->acked_ms = 0;
     }
 }
 
 /* --- what befalls the broker --- */
 
-/* Without SYNC_FLUSH a killed broker has forgotten what it was told in the last seconds. */
+/* Without SYNC_FLUSH a killed broker has forgotten what it was told in the last seconds. That includes whatever
+ * shortened an invisible time: a change, a repeated attempt, or the restart of a class. */
 static void forget_some(struct run *r)
 {
     for (int q = 0; q < QUEUES; q++) {
         for (int64_t k = 0; k < r->lines[q].count; k++) {
             struct one *it = &r->lines[q].messages[k];
             if (it->state == OUT || (it->state == ACKED && it->acked_ms > now(r) - FLUSHED_MS)) it->sure = false;
+            it->restored_ms = it->longest_ms;
+        }
+    }
+}
+
+/* A clean stop saves the deadlines, so no later kill brings back an earlier one. */
+static void note_saved_deadlines(struct run *r)
+{
+    for (int q = 0; q < QUEUES; q++) {
+        for (int64_t k = 0; k < r->lines[q].count; k++) {
+            struct one *it = &r->lines[q].messages[k];
+            if (it->until_ms == UNHEARD_MS) continue;
+            it->longest_ms = it->restored_ms;
+            if (it->state == OUT) note_deadline(it, it->until_ms);
         }
     }
 }
@@ -265,6 +289,7 @@ static void stop_somehow(struct run *r)
     else if (r->sync && power) flow_cut_power(r->f);
     else flow_crash(r->f);
     if (!clean && !r->sync) forget_some(r);
+    if (clean) note_saved_deadlines(r);
 }
 
 /* Whatever it could have taken may be out, until it is seen again. */
@@ -281,6 +306,7 @@ static void pop_unheard(struct run *r)
             it->state = OUT;
             it->sure = false;
             it->until_ms = UNHEARD_MS;   /* there is no handle of it */
+            note_deadline(it, now(r) + h.invisible_time);
         }
     }
     stop_somehow(r);
