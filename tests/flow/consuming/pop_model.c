@@ -298,7 +298,7 @@ static void reset(struct run *r)
         struct place *p = &r->places[i];
         if (p->generation != r->generation || p->kind != POP_NORMAL || p->queue_id != queue_id) continue;
         bool over = p->state == OUT && p->until_ms <= now(r) && !p->came_back;
-        if (over || (p->state == ACKED && !p->sure) || (p->state == UNSEEN && r->unheard)) {
+        if (over || ((p->state == ACKED || p->state == GONE) && !p->sure) || (p->state == UNSEEN && r->unheard)) {
             /* its retry may be there already: another place tells of it */
             struct place *was = add_place(r);
             *was = *p;
