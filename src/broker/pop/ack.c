@@ -580,7 +580,9 @@ static err_t change(struct acking *a, const struct ack_of *of, const struct chan
     int at = old ? leases_index(old, h->offset) : -1;
     bool out = at >= 0 && leases_is_out(old, (size_t)at);
     if (!out && old) return stale(of, h->offset);
-    if (!out && (!may_be_out(p, of) || is_stale(q, h->offset)))
+    /* The previous run may have stored its retry, and a new lease would bring it back a second time (invariant O4). */
+    bool may_be_revived = old && old->recent;
+    if (may_be_revived || (!out && (!may_be_out(p, of) || is_stale(q, h->offset))))
         return err_new(ERR_NO_MESSAGE,
                        "the receipt handle is not valid any more, key:%.*s@%d, offset:%lld: the "
                        "message is no longer in flight under this handle", SLICE_ARG(of->topic),

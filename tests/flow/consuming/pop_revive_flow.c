@@ -1,4 +1,5 @@
 /* The retries of expired pops, and the records of the revive topic. */
+#include "broker/pop/pop.h"
 #include "codec/stored/properties.h"
 #include "flow/consuming/pop_kit.h"
 #include "flow/replication/failover_kit.h"
@@ -101,6 +102,29 @@ TEST(pop_revive, a_kill_between_the_retries_and_their_acknowledgement_doubles_no
     flow_crash(f);
     sim_run_for(f->sim, 5000);
     EXPECT_EQ(delivery_count(f, RETRY_TOPIC), 1 + COUNT);
+    EXPECT_EQ(flow_metric(f, "skylark_pop_out"), 0);
+    flow_stop(f);
+}
+
+TEST(pop_revive, a_change_during_a_start_gives_no_lease_to_a_message_whose_retry_is_stored)
+{
+    struct flow *f = DELIVERY_START(1, "flushDiskType=SYNC_FLUSH");
+    f->stays_warm = true;
+    create_retry_topic(f);
+    delivery_send_many(f, 0, "", 1);
+    struct popped p = pop_invisible_for(f, 500);
+    sim_run_for(f->sim, 400);
+    sim_process_delay_work(f->process, 2000);
+    sim_run_for(f->sim, 500);
+    EXPECT_EQ(store_next_offset(f->broker->store, SLICE(RETRY_TOPIC), 0), 2);
+    uint32_t usual_us = sim_tune(f->sim)->work_max_us;
+    sim_tune(f->sim)->work_max_us = 2000000; /* The change arrives while the log is replayed. */
+    flow_crash(f);
+    sim_tune(f->sim)->work_max_us = usual_us;
+    EXPECT(!pop_has_started(feature_pop(f->broker)));
+    EXPECT_EQ(pop_change(f, "G", p.messages, 1000), RESPONSE_NO_MESSAGE);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(delivery_count(f, RETRY_TOPIC), 2);
     EXPECT_EQ(flow_metric(f, "skylark_pop_out"), 0);
     flow_stop(f);
 }
