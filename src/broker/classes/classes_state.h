@@ -491,6 +491,9 @@ void known_clients_add(struct class_group *group, struct slice client_id, uint64
 /* Records the member's class. Returns whether it has been in that class before, and in no other. */
 bool known_clients_note(struct class_group *group, const struct member *member);
 
+/* Returns whether a known client has had several subscriptions. */
+bool known_clients_any_changed(const struct class_group *group);
+
 /* Empties the list. */
 void known_clients_done(struct class_group *group);
 

@@ -36,6 +36,14 @@ bool known_clients_note(struct class_group *group, const struct member *member)
     return false;
 }
 
+bool known_clients_any_changed(const struct class_group *group)
+{
+    LIST_EACH(&group->clients, node) {
+        if (!LIST_OWNER(node, struct known_client, node)->class_id) return true;
+    }
+    return false;
+}
+
 void known_clients_done(struct class_group *group)
 {
     LIST_EACH(&group->clients, node) {

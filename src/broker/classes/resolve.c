@@ -122,16 +122,28 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
     return (struct slice){NULL, 0};
 }
 
+/* A consumer that changes its class and then reconnects has the offsets of its former filter. Until
+ * its next heartbeat it cannot be told from the others, even if only one class reads the topic. */
+static bool may_have_changed_class(struct broker *b, const struct class_request *request)
+{
+    const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
+    if (!group || !group->was_split || group->shares) return false;
+    if (request->client_id.n || classes_is_tool(b, request->conn)) return false;
+    return known_clients_any_changed(group) &&
+           classes_subscribe_to(b, request->group, request->filter.topic);
+}
+
 /* This also covers a neighbor that has never reached the main port. */
 struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
                                     int64_t offset)
 {
     struct slice stored_as = classes_resolve(b, request);
-    if (!stored_as.p || rpc_conn_tag(request->conn) != PORT_FAST) return stored_as;
-    if (members_find(&b->members, request->conn, request->group)) return stored_as;
+    if (!stored_as.p || members_find(&b->members, request->conn, request->group)) return stored_as;
     const struct queue_offsets *known =
         offsets_of_queue(b->offsets, request->filter.topic, stored_as, request->queue_id);
     if (known && (offset <= known->pulled || offset <= known->committed)) return stored_as;
+    if (may_have_changed_class(b, request)) return (struct slice){NULL, 0};
+    if (rpc_conn_tag(request->conn) != PORT_FAST) return stored_as;
     struct class_request without_host = *request;
     without_host.conn = NULL;
     return classes_resolve(b, &without_host);

@@ -150,6 +150,20 @@ TEST(classes, a_member_that_moves_to_a_slower_class_is_rewound_to_its_offsets)
     stop_two(&s);
 }
 
+TEST(classes, a_member_that_widens_and_reconnects_cannot_commit_the_offset_of_its_former_filter)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:*");
+    EXPECT_GETS(&s.y, "");
+    send_x_and_y(s.f);
+    EXPECT_GETS(&s.x, "x0 x1");
+    int64_t former = s.x.offsets[0][0];
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:*"), RESPONSE_SUCCESS);
+    consumer_reconnect(&s.x);
+    consumer_commit_at(&s.x, "A", 0, former);
+    EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), 0);
+    stop_two(&s);
+}
+
 TEST(classes, a_member_that_moves_to_a_class_without_offsets_is_rewound_to_the_start)
 {
     struct flow *f = classes_flow_start(NULL);
