@@ -197,13 +197,12 @@ static int rank_attempt(const struct ledger *l, const struct ledger_attempt *a, 
     if (!is_own && !is_inherited) {
         return RANK_COPY;
     }
-    /* Another class can explain an orphaned attempt too, so that is kept for it. */
-    return RANK_COPY + 1 + !a->orphaned + 2 * is_own + 4 * a->must_return;
+    return RANK_COPY + 1 + is_own + 2 * a->must_return;
 }
 
 static void deliver_retry(struct ledger *l, int class_id, int message, int32_t reconsume_times)
 {
-    struct ledger_attempt *best = NULL;
+    struct ledger_attempt *best = NULL, *twin = NULL;
     int best_rank = 0;
     for (int i = 0; i < l->attempt_count; i++) {
         struct ledger_attempt *a = &l->attempts[i];
@@ -212,6 +211,9 @@ static void deliver_retry(struct ledger *l, int class_id, int message, int32_t r
         if (rank > best_rank) {
             best = a;
             best_rank = rank;
+            twin = NULL;
+        } else if (rank && rank == best_rank) {
+            twin = a;
         }
         /* One delivery stands for the same retry of all classes that this one replaces. */
         if (rank > RANK_COPY && a->class_id != class_id) {
@@ -225,6 +227,13 @@ static void deliver_retry(struct ledger *l, int class_id, int message, int32_t r
     }
     if (best_rank == RANK_COPY) {
         return;
+    }
+    /* If another class has got this retry, then the earlier delivery was that of its twin. */
+    if (best->class_id == class_id) {
+        best->twin = twin;
+    } else if (best->twin) {
+        best->twin->must_return = false;
+        best->twin = NULL;
     }
     l->inherited_retries += best->class_id != class_id;
     best->must_return = false;

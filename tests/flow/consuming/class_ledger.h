@@ -42,8 +42,9 @@ struct ledger_attempt {
     bool must_return, may_return, has_returned;
     unsigned stand_ins; /* it need not return once the message has reached one of these classes */
     bool orphaned;      /* its class has been without members since then */
-    bool is_rewound;    /* the original may come again in place of the retry */
-    bool anonymous;     /* the broker cannot know its class: any matching class may get it */
+    struct ledger_attempt *twin; /* it explained the same delivery as well as this one */
+    bool is_rewound;             /* the original may come again in place of the retry */
+    bool anonymous; /* the broker cannot know its class: any matching class may get it */
 };
 
 /* Zeroes are an empty ledger. */
