@@ -38,8 +38,10 @@ struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties,
 
 void reconnect(struct flow *f)
 {
+    enum { USUAL_DELAY_MAX_MS = 20 };
     caller_close(f->caller);
-    sim_run_for(f->sim, 20); /* The new connection does not overtake the close. */
+    /* A spike can delay the close, and the broker stores a prompt retry that overtakes it. */
+    sim_run_for(f->sim, USUAL_DELAY_MAX_MS + sim_tune(f->sim)->spike_max_us / 1000);
     f->caller = flow_caller(f);
 }
 

@@ -20,7 +20,7 @@ int32_t reply_code(struct flow *f, int32_t opaque, int64_t limit_ms);
 /* Sends to queue 0 of T as the Java client does, with the born time of `age_ms` ago. The flow's
  * connection is a Java client's from then on. */
 struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties, const char *body);
-/* Replaces the flow's connection. */
+/* Replaces the flow's connection, after the close of the old one has reached the broker. */
 void reconnect(struct flow *f);
 /* Returns the reply's code. */
 int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome);

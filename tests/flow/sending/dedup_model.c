@@ -5,6 +5,7 @@
 #include "flow/sending/dedup_kit.h"
 #include "os/random.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum { ROUNDS = 16, NEW_PER_ROUND = 6, RECENT = 18, MESSAGES = ROUNDS * NEW_PER_ROUND + RECENT };
@@ -18,7 +19,6 @@ struct attempt {
 };
 
 struct model {
-    uint64_t seed;
     struct random random;
     enum setup setup;
     bool deletes;
@@ -175,7 +175,7 @@ static void verify(struct model *m, bool is_all_due)
     for (int i = 0; i < MESSAGES; i++) {
         bool is_owed = m->is_acknowledged[i] && (is_all_due || i % KINDS != DELAYED);
         if (copies[i] > 1 || (is_owed && !copies[i]))
-            fail_msg("SEED=%d round %d: %d copies of %d", (int)m->seed, m->round, copies[i], i);
+            fail_msg("round %d: %d copies of %d", m->round, copies[i], i);
     }
 }
 
@@ -230,7 +230,9 @@ static void run_seeds(enum setup setup)
 {
     struct seeds seeds = flow_seeds(4);
     for (uint64_t seed = seeds.first; seed < seeds.end; seed++) {
-        struct model m = {.seed = seed, .setup = setup, .deletes = seed % 2};
+        struct model m = {.setup = setup, .deletes = seed % 2};
+        /* A check in a kit or in the broker can fail too, and does not know the seed. */
+        print_message("SEED=%" PRIu64 "\n", seed);
         random_init(&m.random, seed);
         buf_put_slice(&m.consumed, flow_properties("DEDUP_ID=2"));
         dedup_mark_put(&m.consumed);
