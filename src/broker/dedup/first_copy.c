@@ -200,6 +200,15 @@ static void find_committed(struct finder *f, struct dedup_item *item)
         mark_duplicate(f, item, &half);
 }
 
+/* A restored transaction also looks open if it was committed, and only its op record was lost. */
+static void look_up_outcome(struct finder *f, struct half *half, const struct message *record)
+{
+    struct half_facts facts;
+    if (!half_facts_read(record, &facts)) return;
+    transactions_look_up(feature_transactions(f->broker), half, record, &facts, false);
+    f->result.state = SEARCH_WAITS;
+}
+
 static void find_open(struct finder *f, struct dedup_item *item)
 {
     struct transactions *t = feature_transactions(f->broker);
@@ -213,6 +222,8 @@ static void find_open(struct finder *f, struct dedup_item *item)
     bool may_be_ending = !list_empty(&t->due) || !list_empty(&t->late) || (half && half->busy);
     if (!t->ready || t->reading || record.queue_offset >= t->halves.next || may_be_ending) {
         f->result.state = SEARCH_WAITS;
+    } else if (half && !half->checks && !half->sure) {
+        look_up_outcome(f, half, &record);
     } else if (half && !half->checks) {
         /* The local transaction begins only now, and an early check could roll it back. */
         half->first_store_ms = tasks_wall_ms(f->broker->tasks);

@@ -54,18 +54,31 @@ int32_t reply_code(struct flow *f, int32_t opaque, int64_t limit_ms)
     return code;
 }
 
-static int32_t send_end(struct flow *f, struct sent half, int32_t outcome, bool is_from_check)
+static struct end_transaction_header end_fields(const struct sent *half, int32_t outcome,
+                                                bool is_from_check)
 {
     struct addr host;
     struct end_transaction_header h = {.producer_group = SLICE("P"),
-                                       .tran_state_table_offset = half.queue_offset,
+                                       .tran_state_table_offset = half->queue_offset,
                                        .commit_or_rollback = outcome,
                                        .from_transaction_check = is_from_check,
-                                       .msg_id = slice_text(half.transaction_id),
-                                       .transaction_id = slice_text(half.transaction_id)};
+                                       .msg_id = slice_text(half->transaction_id),
+                                       .transaction_id = slice_text(half->transaction_id)};
     header_set(&h, end_transaction, from_transaction_check);
-    EXPECT_OK(offset_id_parse(slice_text(half.msg_id), &host, &h.commit_log_offset));
+    EXPECT_OK(offset_id_parse(slice_text(half->msg_id), &host, &h.commit_log_offset));
+    return h;
+}
+
+static int32_t send_end(struct flow *f, struct sent half, int32_t outcome, bool is_from_check)
+{
+    struct end_transaction_header h = end_fields(&half, outcome, is_from_check);
     return flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &h, NULL, NULL);
+}
+
+void commit_one_way(struct flow *f, struct sent half)
+{
+    struct end_transaction_header h = end_fields(&half, COMMIT, false);
+    caller_oneway(f->caller, REQUEST_END_TRANSACTION, &end_transaction_kind, &h, SLICE(""));
 }
 
 int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome)

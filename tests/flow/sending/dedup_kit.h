@@ -25,5 +25,7 @@ void reconnect(struct flow *f);
 /* Returns the reply's code. */
 int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome);
 int32_t answer_check(struct flow *f, struct sent half, int32_t outcome);
+/* Commits as the Java client does, without a reply. The broker writes the op record later. */
+void commit_one_way(struct flow *f, struct sent half);
 
 #endif

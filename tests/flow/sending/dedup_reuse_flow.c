@@ -284,6 +284,27 @@ TEST(dedup_reuse, each_transaction_of_an_unchanged_object_is_delivered)
     flow_stop(f);
 }
 
+TEST(dedup_reuse, a_restored_transaction_takes_a_retry_only_if_it_was_not_committed)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        bool was_committed = variant & 1;
+        struct flow *f = start_with_window(NULL);
+        struct replicas *replicas = variant & 2 ? replicas_found(f) : NULL;
+        struct sent first = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
+        if (was_committed) commit_one_way(f, first);
+        sim_run_for(f->sim, 100); /* The op record is not written yet. */
+        EXPECT_EQ(count_stored(f), was_committed);
+        if (replicas) replicas_fail_over(replicas);
+        if (!replicas) flow_crash(f);
+        struct sent second = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
+        EXPECT_EQ(end_transaction(f, second, COMMIT), 0);
+        EXPECT_EQ(count_stored(f), 1 + was_committed);
+        EXPECT_EQ(second.queue_offset, first.queue_offset + was_committed);
+        if (replicas) replicas_stop(replicas);
+        if (!replicas) flow_stop(f);
+    }
+}
+
 TEST(dedup_reuse, two_half_messages_of_one_send_are_delivered_once)
 {
     for (int was_answered = 0; was_answered < 2; was_answered++) {
