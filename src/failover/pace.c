@@ -41,6 +41,11 @@ void pace_note(struct pace *pace, int64_t offset, int64_t log_end, int64_t now_m
 }
 
 /* The mean is weighted by time, because a long stall holds up more sends than a quick flush. */
+static int64_t current_window_mean_ms(const struct pace *pace)
+{
+    return pace->sum_ms ? pace->sum_of_squares / pace->sum_ms : 0;
+}
+
 bool pace_end_window(struct pace *pace, int64_t now_ms)
 {
     if (now_ms - pace->window_ms < PACE_WINDOW_MS) return false;
@@ -49,7 +54,7 @@ bool pace_end_window(struct pace *pace, int64_t now_ms)
         pace->windows[i] = pace->windows[i - 1];
     pace->windows[0].is_measured = pace->count;
     if (!pace->count) return true;
-    pace->delay_ms = pace->sum_ms ? pace->sum_of_squares / pace->sum_ms : 0;
+    pace->delay_ms = current_window_mean_ms(pace);
     pace->windows[0].delay_ms = (int32_t)pace->delay_ms;
     pace->measured_ms = now_ms;
     pace->count = pace->sum_ms = pace->sum_of_squares = 0;
@@ -115,12 +120,15 @@ void pace_judge(struct pace *pace, const struct pace *other, int64_t now_ms)
 }
 
 /* If all disks are slow by turns, the other's latest wait can be short by chance. So its usual
- * worst counts too, but only up to a bound: a replica that hangs must not hold up sends for long.
- */
+ * worst counts too, and its windows during this wait, because the usual worst needs seconds to
+ * rise. Both count only up to a bound: a replica that hangs must not hold up sends for long. */
 bool pace_waits_longer(int64_t since_ms, const struct pace *other, int64_t now_ms)
 {
     enum { RECENT_WINDOWS = 10, USUAL_MAX_MS = 1000 };
     int64_t usual_ms = usual_worst_ms(other, RECENT_WINDOWS);
+    int64_t current_ms = current_window_mean_ms(other);
+    if (usual_ms < current_ms) usual_ms = current_ms;
+    if (other->measured_ms > since_ms && usual_ms < other->delay_ms) usual_ms = other->delay_ms;
     if (usual_ms > USUAL_MAX_MS) usual_ms = USUAL_MAX_MS;
     int64_t other_ms = other->goal_offset ? now_ms - other->goal_ms : 0;
     if (other_ms < usual_ms) other_ms = usual_ms;

@@ -64,6 +64,22 @@ TEST(pace, progress_without_a_wait_counts_as_no_delay_and_an_idle_log_as_no_meas
     EXPECT_EQ(end_window(&pace), -1);
 }
 
+TEST(pace, a_quick_flush_of_the_leader_does_not_hide_the_slow_one_before_it)
+{
+    enum { SINCE_MS = 300, MEAN_MS = (900 * 900 + 20 * 20) / (900 + 20) };
+    struct pace leader = {0};
+    pace_note(&leader, 0, 100, 0);
+    pace_note(&leader, 100, 200, 900);
+    pace_note(&leader, 200, 200, 920);
+    for (int has_ended = 0; has_ended <= 1; has_ended++) {
+        if (has_ended) EXPECT_EQ(end_window(&leader), MEAN_MS);
+        EXPECT(!pace_waits_longer(SINCE_MS, &leader, SINCE_MS + 2 * MEAN_MS));
+        EXPECT(pace_waits_longer(SINCE_MS, &leader, SINCE_MS + 2 * MEAN_MS + 1));
+    }
+    /* One bad window excuses no wait that began after it. */
+    EXPECT(pace_waits_longer(PACE_WINDOW_MS, &leader, PACE_WINDOW_MS + 1));
+}
+
 static struct pace steady_pace(int64_t delay_ms)
 {
     struct pace pace = {0};
