@@ -183,6 +183,11 @@ static void deliver_original(struct ledger *l, int class_id, int message)
 /* A copy for another class, which leaves the retry owed. */
 enum { RANK_COPY = 1 };
 
+static bool is_owed(const struct ledger *l, const struct ledger_attempt *a)
+{
+    return a->must_return && !(a->stand_ins & l->messages[a->message].reached);
+}
+
 /* Retries of one message by several classes look alike, so the best explanation counts.
  * Returns 0 if the attempt cannot explain a retry for the class. */
 static int rank_attempt(const struct ledger *l, const struct ledger_attempt *a, int class_id)
@@ -197,7 +202,7 @@ static int rank_attempt(const struct ledger *l, const struct ledger_attempt *a, 
     if (!is_own && !is_inherited) {
         return RANK_COPY;
     }
-    return RANK_COPY + 1 + is_own + 2 * a->must_return;
+    return RANK_COPY + 1 + is_own + 2 * is_owed(l, a);
 }
 
 static void deliver_retry(struct ledger *l, int class_id, int message, int32_t reconsume_times)
@@ -295,9 +300,8 @@ int ledger_count_owed(const struct ledger *l, bool print)
     }
     for (int i = 0; i < l->attempt_count; i++) {
         const struct ledger_attempt *a = &l->attempts[i];
-        bool is_owed = a->must_return && !(a->stand_ins & l->messages[a->message].reached);
-        count += is_owed;
-        if (is_owed && print) {
+        count += is_owed(l, a);
+        if (is_owed(l, a) && print) {
             print_message("lost: retry %d of message %d, failed by class %d\n",
                           a->reconsume_times + 1, a->message, a->class_id);
         }
