@@ -400,6 +400,7 @@ static void on_surveyed(struct refusal_survey *survey)
         if (certainty == MISSES_CLIENT && !gets_messages(reasons)) suspect_sdk(survey, why);
         if (why_accepts_sends(why) && (survey->grpc_producers || !gets_messages(reasons)))
             name_unspecified_type(survey, why);
+        /* A broker states that fact only if the topic has no consumer group. */
         if (!gets_messages(reasons) || why_find_fact(why, "consumerGroups"))
             name_similar_topics(survey->admin, why);
         if (unread.n) add_unread(survey->admin, unread, certainty, why);

@@ -98,8 +98,8 @@ uint64_t classes_sender_class(struct broker *b, const struct class_request *requ
 struct slice classes_resolve(struct broker *b, const struct class_request *request);
 
 /* Does the same for the commit of `offset`. The sender's host alone names a class only for offsets
- * that this class has reached. So does its topic, once a consumer of the group has changed class.
- */
+ * that this class has reached. Once a consumer of the group has changed class, that also holds for
+ * a sender without a heartbeat whose topic only one class reads. */
 struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
                                     int64_t offset);
 

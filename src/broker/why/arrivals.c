@@ -175,7 +175,7 @@ void arrivals_explain(struct broker *b, const struct call *call, struct slice na
     const char *groups = name_producers(b, call, answer);
     if (groups) note_shared_instance(b, answer);
     if (silence) answer_fact(answer, "noSendsFor", "%s", silence);
-    /* A remoting producer creates the topic that it misspells, and nobody consumes that one. */
+    /* A remoting producer creates the topic that it misspells, so that topic gets messages. */
     if (silence || !subscription_may_have_other(b, name, SLICE(""), SLICE("")))
         name_similar(b, call, name, answer);
     if (!silence || !strcmp(silence, BRIEF_SILENCE)) {
