@@ -109,7 +109,8 @@ err_t classes_unknown_sender(struct slice group) MUST_CHECK;
 /* A member that changed class still reads at the offsets of its former class. Returns the offset
  * at which it must continue if `offset` is past it, else -1 (invariant SC5). `is_pull`: the member
  * is about to read at `offset`; otherwise it wants to commit that offset. A push consumer's pull
- * also gives its class a start offset, if it has none in the queue. */
+ * also gives its class a start offset, if it has none in the queue. Once a consumer of the group
+ * has changed class, pulls without a heartbeat are checked too. */
 int64_t classes_rewind_offset(struct broker *b, const struct class_request *request, int64_t offset,
                               bool is_pull);
 

@@ -159,7 +159,7 @@ err_t classes_unknown_sender(struct slice group)
 
 /* --- offsets of a member that has changed class --- */
 
-static int64_t check_offset(const struct subscription_class *class, const struct member *member,
+static int64_t check_offset(const struct subscription_class *class, enum offset_check check,
                             const struct class_request *request, int64_t offset)
 {
     struct broker *b = class_broker(class);
@@ -168,7 +168,7 @@ static int64_t check_offset(const struct subscription_class *class, const struct
         offsets_of_queue(b->offsets, topic, class_stored_as(class), request->queue_id);
     int64_t committed = known ? known->committed : -1;
     if (offset <= committed || offset <= 0) return -1;
-    if (known && member->offset_check == OFFSET_CHECK_PULLED && offset <= known->pulled) return -1;
+    if (known && check == OFFSET_CHECK_PULLED && offset <= known->pulled) return -1;
     if (committed >= 0) return committed;
     return class_starts_at_zero(b->store, topic, request->queue_id) ? 0 : -1;
 }
@@ -185,9 +185,20 @@ static int64_t find_rewind(struct subscription_class *class, struct member *memb
     buf_put_be32(key, (uint32_t)request->queue_id);
     buf_put_slice(key, topic);
     if (map_get(&member->checked_queues, buf_slice(key))) return -1;
-    int64_t rewound = check_offset(class, member, request, offset);
+    int64_t rewound = check_offset(class, member->offset_check, request, offset);
     if (rewound < 0 && is_pull) map_put(&member->checked_queues, buf_slice(key), member);
     return rewound;
+}
+
+/* Its pull is checked like that of a member that has just connected. A refusal would stop for good
+ * a consumer whose heartbeats end at a Java proxy. */
+static int64_t find_rewind_without_heartbeat(struct broker *b, const struct class_request *request,
+                                             int64_t offset)
+{
+    if (!may_have_changed_class(b, request)) return -1;
+    const struct subscription_class *class =
+        class_by_storage_name(feature_classes(b), classes_resolve(b, request));
+    return class ? check_offset(class, OFFSET_CHECK_PULLED, request, offset) : -1;
 }
 
 /* A push consumer commits its start offset only some seconds after its first pull. A class that is
@@ -210,6 +221,7 @@ int64_t classes_rewind_offset(struct broker *b, const struct class_request *requ
 {
     const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
     struct member *member = group ? classes_find_member(b, request) : NULL;
+    if (group && !member && is_pull) return find_rewind_without_heartbeat(b, request, offset);
     struct subscription_class *class = member ? class_by_id(group, member->class_id) : NULL;
     if (!class) return -1;
     int64_t rewound = group->was_split ? find_rewind(class, member, request, offset, is_pull) : -1;

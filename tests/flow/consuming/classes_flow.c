@@ -164,6 +164,24 @@ TEST(classes, a_member_that_widens_and_reconnects_cannot_commit_the_offset_of_it
     stop_two(&s);
 }
 
+TEST(classes, a_member_that_widens_and_reconnects_cannot_pull_at_the_offset_of_its_former_filter)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:*");
+    send_x_and_y(s.f);
+    EXPECT_GETS(&s.x, "x0 x1");
+    int64_t former = s.x.offsets[0][0];
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:*"), RESPONSE_SUCCESS);
+    consumer_reconnect(&s.x);
+    int32_t code = consumer_pull_committing(&s.x, former);
+    EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), 0);
+    EXPECT_EQ(code, RESPONSE_PULL_OFFSET_MOVED);
+    /* Where its class has read, it needs no heartbeat. */
+    EXPECT_EQ(consumer_pull_committing(&s.x, 0), RESPONSE_SUCCESS);
+    EXPECT_EQ(consumer_pull_committing(&s.x, former), RESPONSE_PULL_NOT_FOUND);
+    EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), former);
+    stop_two(&s);
+}
+
 TEST(classes, a_member_that_moves_to_a_class_without_offsets_is_rewound_to_the_start)
 {
     struct flow *f = classes_flow_start(NULL);
