@@ -63,7 +63,7 @@ static void expect_one_success(struct flow *f, enum metric which)
     buf_put_u8(&text, 0);
     const char *count = strstr((const char *)text.p, "_count{");
     EXPECT(count && strstr(count, "invocation_status=\"success\""));
-    EXPECT(slice_starts(slice_text(strchr(count, '}')), SLICE("} 1\n")));
+    EXPECT(count && slice_starts(slice_text(strchr(count, '}')), SLICE("} 1\n")));
     metric_page_done(&page);
     buf_done(&text);
 }

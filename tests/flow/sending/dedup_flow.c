@@ -685,8 +685,7 @@ TEST(dedup, a_drop_is_found_by_its_topic_and_id_and_a_long_id_is_cut_between_cha
     expect_repeated(f, "UNIQ_KEY=b", send_new(f, "UNIQ_KEY=b", "x"));
     const struct dedup_drop *drop =
         dedup_drops_find(f->broker, SLICE("T"), slice_text(properties + strlen("UNIQ_KEY=")));
-    EXPECT(drop);
-    EXPECT_EQ(strlen(drop->message_id), 78);
+    EXPECT_EQ(drop ? strlen(drop->message_id) : 0, 78);
     assert_string_equal(dedup_drops_find(f->broker, SLICE("T"), SLICE(""))->message_id, "b");
     EXPECT(!dedup_drops_find(f->broker, SLICE("T"), SLICE("c")));
     EXPECT(!dedup_drops_find(f->broker, SLICE("U"), SLICE("b")));
