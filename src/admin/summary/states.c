@@ -357,6 +357,8 @@ void states_ask_about_topic(struct job *job, const struct admin_broker *broker, 
 {
     struct why_send_header *header = job_take(job, sizeof *header);
     header->topic = topic;
+    header->is_brief = true;
+    header_set(header, why_send, is_brief);
     struct request request = {REQUEST_WHY_SEND, &why_send_kind, header,
                               .timeout_ms = DIAGNOSIS_TIMEOUT_MS};
     job_ask(job, broker, &request, header);

@@ -439,11 +439,11 @@ void handle_topic_consumers(struct broker *b, struct call *call)
     struct map seen = MAP_EMPTY;
     struct group_list list = {.groups = {NULL, 0}};
     struct map_entry *online;
-    const struct group_offsets *known;
+    const struct group_offsets *known = NULL;
     for (size_t at = 0; (online = map_next(&b->members.consumers, &at));)
         if (members_subscription(online->value, h.topic)) add_name(&arena, online->key, &seen, &list);
-    for (size_t at = 0; (known = offsets_next(b->offsets, &at));) {
-        if (!slice_eq(known->topic, h.topic) || !offsets_has_committed(known)) continue;
+    while ((known = offsets_next_of_topic(b->offsets, h.topic, known))) {
+        if (!offsets_has_committed(known)) continue;
         struct slice group = classes_listed_group(b, known);
         if (group.p) add_name(&arena, group, &seen, &list);
     }

@@ -158,12 +158,12 @@ static void explain_missing_topic(struct slice name, struct answer_text *answer)
         answer_find(answer, WHY_TOPIC_NOT_CREATED, false, finding, remedy);
 }
 
-void arrivals_explain(struct broker *b, const struct call *call, struct slice name,
+void arrivals_explain(struct broker *b, const struct call *call, struct slice name, bool is_brief,
                       struct answer_text *answer)
 {
     const struct topic *topic = topics_find(b->topics, name);
     if (!topic) {
-        name_similar(b, call, name, answer);
+        if (!is_brief) name_similar(b, call, name, answer);
         explain_missing_topic(name, answer);
         return;
     }
@@ -176,7 +176,7 @@ void arrivals_explain(struct broker *b, const struct call *call, struct slice na
     if (groups) note_shared_instance(b, answer);
     if (silence) answer_fact(answer, "noSendsFor", "%s", silence);
     /* A remoting producer creates the topic that it misspells, so that topic gets messages. */
-    if (silence || !subscription_may_have_other(b, name, SLICE(""), SLICE("")))
+    if (!is_brief && (silence || !subscription_may_have_other(b, name, SLICE(""), SLICE(""))))
         name_similar(b, call, name, answer);
     if (!silence || !strcmp(silence, BRIEF_SILENCE)) {
         answer_say(answer, "a valid message would be accepted, messages %s, and %s",

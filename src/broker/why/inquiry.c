@@ -3,6 +3,7 @@
 #include "broker/accounts/access.h"
 #include "broker/disk/disk.h"
 #include "broker/disk/tier_reads.h"
+#include "broker/feature.h"
 #include "rpc/reply.h"
 
 #include <stdlib.h>
@@ -20,6 +21,14 @@ struct inquiry {
     struct survey_waiter surveyed;
     struct disk_wait disk;
     int disk_waits;
+    struct list_node in_queue;
+};
+
+/* A list of groups asks for hundreds of diagnoses at once, and each can take milliseconds. So the
+ * loop starts one in each iteration. */
+struct inquiries {
+    struct list waiting;
+    struct timer pause; /* armed from a diagnosis until the next iteration */
 };
 
 static void inquiry_free(struct inquiry *inquiry)
@@ -31,10 +40,11 @@ static void inquiry_free(struct inquiry *inquiry)
 
 static void find_known_topics(struct diagnosis *diagnosis)
 {
+    struct offsets *table = diagnosis->broker->offsets;
     struct slice *topics = NULL;
-    const struct group_offsets *offsets;
-    for (size_t at = 0; (offsets = offsets_next(diagnosis->broker->offsets, &at));) {
-        if (!offsets->count || !slice_eq(offsets->group, diagnosis->group)) continue;
+    const struct group_offsets *offsets = NULL;
+    while ((offsets = offsets_next_of_group(table, diagnosis->group, offsets))) {
+        if (!offsets->count) continue;
         struct slice *topic = arena_list_add(&diagnosis->answer->arena, (void **)&topics,
                                              &diagnosis->known_topic_count, sizeof *topic);
         if (topic) *topic = offsets->topic;
@@ -83,9 +93,41 @@ static void on_fetched(struct disk_wait *wait, bool stopping)
     answer_inquiry(LIST_OWNER(wait, struct inquiry, disk), stopping);
 }
 
+static void answer_queued(struct list_node *node, bool stopping)
+{
+    list_remove(node);
+    answer_inquiry(LIST_OWNER(node, struct inquiry, in_queue), stopping);
+}
+
+static void answer_next(void *ctx)
+{
+    struct broker *broker = ctx;
+    struct inquiries *all = feature_inquiries(broker);
+    if (list_empty(&all->waiting)) return;
+    timer_start(broker->tasks, &all->pause, 0);
+    answer_queued(list_first(&all->waiting), false);
+}
+
+static void answer_or_queue(struct inquiry *inquiry)
+{
+    struct broker *broker = inquiry->broker;
+    if (broker->stopping) {
+        answer_inquiry(inquiry, false);
+        return;
+    }
+    struct inquiries *all = feature_inquiries(broker);
+    list_add(&all->waiting, &inquiry->in_queue);
+    if (!all->pause.armed) answer_next(broker);
+}
+
 static void on_surveyed(struct survey_waiter *waiter, bool stopping)
 {
-    answer_inquiry(LIST_OWNER(waiter, struct inquiry, surveyed), stopping);
+    struct inquiry *inquiry = LIST_OWNER(waiter, struct inquiry, surveyed);
+    if (stopping) {
+        answer_inquiry(inquiry, true);
+    } else {
+        answer_or_queue(inquiry);
+    }
 }
 
 void inquiry_start(struct broker *broker, struct call *call, const struct group_queue *subject,
@@ -115,6 +157,29 @@ void inquiry_start(struct broker *broker, struct call *call, const struct group_
     if (members) {
         survey_start(broker, members, &inquiry->surveyed);
     } else {
-        answer_inquiry(inquiry, false);
+        answer_or_queue(inquiry);
     }
 }
+
+static err_t open_inquiries(struct broker *broker)
+{
+    struct inquiries *all = feature_inquiries(broker);
+    list_init(&all->waiting);
+    timer_init(&all->pause, answer_next, broker);
+    return NULL;
+}
+
+static void stop_inquiries(struct broker *broker)
+{
+    struct inquiries *all = feature_inquiries(broker);
+    timer_stop(broker->tasks, &all->pause);
+    LIST_EACH(&all->waiting, node) {
+        answer_queued(node, true);
+    }
+}
+
+const struct feature inquiries_feature = {
+    .state_bytes = sizeof(struct inquiries),
+    .open = open_inquiries,
+    .stop = stop_inquiries,
+};

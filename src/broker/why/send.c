@@ -108,7 +108,7 @@ void handle_why_send(struct broker *b, struct call *call)
     if (topic) send_remarks_add(b, topic, &a);
     duplicates_explain_topic(b, h.topic, &a);
     answer_fact(&a, "sendVerdict", "%s", has_obstacle ? "obstacle" : a.why.sentence.p ? "remark" : "clear");
-    arrivals_explain(b, call, h.topic, &a);
+    arrivals_explain(b, call, h.topic, h.is_brief, &a);
     reply_bean(call, NULL, NULL, &why_bean, &a.why);
     answer_done(&a);
 }

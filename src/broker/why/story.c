@@ -75,12 +75,11 @@ static void add_groups_of_topic(struct story *s)
 {
     struct broker *b = s->broker;
     struct map_entry *online;
-    const struct group_offsets *known;
+    const struct group_offsets *known = NULL;
     for (size_t at = 0; (online = map_next(&b->members.consumers, &at));)
         if (members_subscription(online->value, s->header->topic)) add_group(s, online->key);
-    for (size_t at = 0; (known = offsets_next(b->offsets, &at));)
-        if (slice_eq(known->topic, s->header->topic) && offsets_has_committed(known))
-            add_group(s, classes_listed_group(b, known));
+    while ((known = offsets_next_of_topic(b->offsets, s->header->topic, known)))
+        if (offsets_has_committed(known)) add_group(s, classes_listed_group(b, known));
 }
 
 static void add_search(struct story *s, struct slice topic, struct slice group)

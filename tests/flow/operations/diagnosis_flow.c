@@ -904,6 +904,58 @@ TEST(diagnosis, a_consumer_may_leave_and_the_broker_may_stop_while_it_is_asked)
     end(&scene);
 }
 
+enum { DIAGNOSES_AT_ONCE = 40 };
+
+/* The broker reads all requests in one loop iteration. Returns the opaque of the first. */
+static int32_t ask_many_at_once(struct flow *flow)
+{
+    struct why_group_header header = {.consumer_group = SLICE("G")};
+    int32_t last = 0;
+    sim_process_freeze(flow->process, true);
+    for (int i = 0; i < DIAGNOSES_AT_ONCE; i++)
+        last = caller_request(flow->caller, REQUEST_WHY_GROUP, &why_group_kind, &header, SLICE(""));
+    sim_run_for(flow->sim, 100);
+    sim_process_freeze(flow->process, false);
+    return last - DIAGNOSES_AT_ONCE + 1;
+}
+
+TEST(diagnosis, many_diagnoses_at_once_are_all_answered)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct flow *flow = scene.flow;
+    int32_t first = ask_many_at_once(flow);
+    for (int32_t i = 0; i < DIAGNOSES_AT_ONCE; i++)
+        why_read(caller_reply(flow->caller, first + i, 3000), &flow->arena, "group G");
+    end(&scene);
+}
+
+struct turn_limit {
+    const struct sim *sim;
+    uint64_t turns;
+};
+
+static bool has_reached(void *ctx)
+{
+    const struct turn_limit *limit = ctx;
+    return sim_turns(limit->sim) >= limit->turns;
+}
+
+TEST(diagnosis, diagnoses_take_an_iteration_each_and_the_broker_may_stop_between_them)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct flow *flow = scene.flow;
+    ask_many_at_once(flow);
+    struct turn_limit limit = {flow->sim, sim_turns(flow->sim) + DIAGNOSES_AT_ONCE / 4};
+    EXPECT(sim_run_until(flow->sim, has_reached, &limit, 3000));
+    flow_free_broker(flow);
+    sim_run_for(flow->sim, 100);
+    EXPECT(caller_unread(flow->caller) > 0);
+    EXPECT(caller_unread(flow->caller) <= DIAGNOSES_AT_ONCE / 4);
+    end(&scene);
+}
+
 TEST(diagnosis, a_client_is_asked_about_one_group_at_a_time)
 {
     static const char *const groups[] = {"G", "H", "I"};

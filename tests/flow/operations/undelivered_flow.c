@@ -184,6 +184,24 @@ TEST(undelivered, why_send_names_a_shutdown_only_if_nothing_has_arrived)
     flow_stop(f);
 }
 
+TEST(undelivered, a_brief_why_send_has_the_same_causes_but_no_similar_topics)
+{
+    static const char *const similar_to_t[] = {"dev%T", "missing%T"};
+    struct flow *f = begin();
+    flow_make_topic(f, "dev%T", 1);
+    for (size_t i = 0; i < sizeof similar_to_t / sizeof *similar_to_t; i++) {
+        struct why full = ask_send(f, similar_to_t[i]);
+        struct why_send_header h = {.topic = slice_text(similar_to_t[i]), .is_brief = true};
+        header_set(&h, why_send, is_brief);
+        struct why brief = why_ask(f->caller, &f->arena, REQUEST_WHY_SEND, &why_send_kind, &h, "");
+        EXPECT(why_fact(&full, "similarTopics").p);
+        EXPECT(!why_fact(&brief, "similarTopics").p);
+        EXPECT(slice_eq(brief.sentence, full.sentence));
+        EXPECT_EQ(brief.causes.count, full.causes.count);
+    }
+    flow_stop(f);
+}
+
 TEST(undelivered, why_send_shows_whether_messages_are_delayed)
 {
     struct flow *f = begin();
