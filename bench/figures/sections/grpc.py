@@ -67,9 +67,9 @@ def measure_deliveries(run: Run, server: Server) -> Rows:
     empty = total = 0.0
     for label, (proxy, noise, trials) in setups.items():
         disk.settle(run)
-        sample = grpcload(
-            proxy, "empty", "Waiting", trials=run.size(trials, 5), pause=4, noise=noise
-        )
+        # In the group that has subscribed to all tags, the others would be kept for that consumer.
+        shape = {"pause": 4, "noise": noise, "group": "Filtering" if noise else "Waiting"}
+        sample = grpcload(proxy, "empty", "Waiting", trials=run.size(trials, 5), **shape)
         if sample["queues"] != 3 * 8:
             raise RuntimeError("the route lacks a broker")
         empty, total = empty + sample["false_empty"], total + sample["trials"]

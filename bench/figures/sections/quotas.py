@@ -43,7 +43,7 @@ def http_waits(run: Run) -> str:
     common, own = import_script("http-waits").measure_both(run.binary, count)
     return (
         f"In `bench/http-waits`, each of {count:,} waiting HTTP receives takes {common / 1024:.1f} "
-        f"KiB without TLS, or {own / 1024:.1f} KiB if all have different filters."
+        f"KiB without TLS, or {own / 1024:.1f} KiB if each has its own subscription class."
     )
 
 

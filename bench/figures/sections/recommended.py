@@ -22,6 +22,7 @@ Clients use a follower's proxy, which passes each request on to the leader.
 Java is a `SYNC_MASTER` with two slaves and a proxy, with `SYNC_FLUSH`, TLS and ACLs. It does less:
 it has no failover, replicates in plaintext, and its slaves acknowledge before they sync. It has
 one proxy and one name server, which is Skylark's. On both sides, all server processes count.
+Java's proxy gets a larger write buffer, because by default it drops replies at full speed.
 
 With each official Java client, {SENDERS} threads send synchronously, with keys, and one push
 consumer receives. A message counts once it is acknowledged and consumed. Clients and servers share
@@ -41,6 +42,12 @@ GROUPS = [f"{topic}0" for topic in TOPICS]
 RESOURCES = [*(f"Topic:{topic}" for topic in TOPICS), *(f"Group:{group}" for group in GROUPS)]
 PACED = f"{RATE} a second"
 JAVA_PROXY_REFUSAL = 1  # SYSTEM_ERROR, where its broker answers NO_PERMISSION.
+# Java's proxy drops replies while a connection has more bytes to write than the high water mark,
+# by default 64 KiB. A pull then waits for its timeout of 30 s, and the JVMs' idle CPU would count.
+JAVA_PROXY_BUFFER = [
+    f"com.rocketmq.remoting.write.buffer.high.water.mark={16 << 20}",
+    f"com.rocketmq.remoting.write.buffer.low.water.mark={8 << 20}",
+]
 
 
 class Side(NamedTuple):
@@ -95,7 +102,7 @@ def start_java(run: Run) -> Side:
     # With its defaults, a cold proxy refuses requests that have waited for 3 s.
     queues = "Send", "Pull", "Heartbeat", "UpdateOffset", "TopicRoute", "Default"
     settings |= {f"remotingWaitTimeMillsIn{name}Queue": 60_000 for name in queues}
-    options = [f"-D{line}" for line in production.tls_settings(certificates)]
+    options = [f"-D{line}" for line in (*production.tls_settings(certificates), *JAVA_PROXY_BUFFER)]
     process = message_types.start_java_proxy(run, server.namesrv, options, **settings)
     server.processes.append(process)
     ports = {GRPC: process.grpc_port, REMOTING: process.grpc_port + 1}
