@@ -80,6 +80,9 @@ def start_java_with_proxy(run: Run, *own: str) -> Server:
     process.grpc_port = port + 2
     process.start_unwatched()
     servers.wait_for_output(process, "startup successfully", seconds=180)
+    # The broker in a proxy first registers some seconds later. It has a topic of its own name.
+    with remoting.Caller(names.namesrv) as caller:
+        skylark.wait_for("the broker's registration", lambda: servers.route(caller, "b"), 90)
     address = f"{skylark.HOST}:{port}"
     return Server(JAVA, address, [process], names.namesrv, True, [names], directory)
 
