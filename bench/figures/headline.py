@@ -37,6 +37,12 @@ def first_row(text: Text, label: str) -> list[str]:
     return [*cells, ""][: len(tables.BESIDE_JAVA)]
 
 
+def describe_runs(runs: dict[str, str]) -> str:
+    if len(distinct := {*runs.values()}) == 1:
+        return f"These figures were measured {distinct.pop()}."
+    return "\n".join(f"{SETUPS[title]} measured {where}." for title, where in runs.items())
+
+
 def render(texts: dict[str, Text]) -> str:
     titles = [title for title in ROWS if title in texts]
     rows = [
@@ -51,5 +57,4 @@ def render(texts: dict[str, Text]) -> str:
             f"With `ASYNC_FLUSH` on both, one server takes {rate} sends per CPU second "
             f"with 512 in flight, which is {ratio} times Java."
         )
-    blocks.append("\n".join(f"{SETUPS[title]} measured {texts[title].where}." for title in titles))
-    return "\n\n".join(blocks)
+    return "\n\n".join([*blocks, describe_runs({title: texts[title].where for title in titles})])
