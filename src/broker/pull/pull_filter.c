@@ -153,7 +153,8 @@ static err_t open_known(struct broker *b, const struct call *call, const struct 
         if (!is_version_of_start(b, members_find(&b->members, call->conn, h->consumer_group), h->sub_version))
             return err_new(ERR_SUBSCRIPTION_OLD, "the consumer's subscription not latest");
     }
-    out->is_guess = takes_newest;
+    /* The members can agree while the sender, whose heartbeat is still to come, differs. */
+    out->is_guess = !is_declared;
     if (subscription_is_tag(x->subscription.type)) {
         take_codes(&x->subscription, out);
         return NULL;

@@ -296,6 +296,25 @@ TEST(sharing, a_pull_without_a_heartbeat_gets_only_what_all_versions_subscribe_t
     stop(&s);
 }
 
+TEST(sharing, a_pull_before_its_heartbeat_skips_nothing_in_a_group_that_had_disjoint_subscriptions)
+{
+    struct fleet s = start_with("A:x", "A:z");
+    join(&s, 2, "A:x||y");
+    consumer_leave(&s.each[1]);
+    run(&s, SETTLE_MS);
+    EXPECT_EQ(classes_drop(s.f, 1), RESPONSE_SUCCESS);
+    flow_crash(s.f);
+    consumer_reconnect(&s.each[0]);
+    consumer_reconnect(&s.each[2]);
+    consumer_subscribe(&s.each[2], "A:x||y");
+    classes_send(s.f, "A", 0, "x0");
+    classes_send(s.f, "A", 0, "y0");
+    struct pulled got = consumer_pull_at(&s.each[0], 0, 0);
+    EXPECT_EQ(got.count, 1);
+    EXPECT_EQ(got.next, 1);
+    stop(&s);
+}
+
 static void lock_queues(struct class_consumer *c, int32_t queue_id)
 {
     char body[200];
