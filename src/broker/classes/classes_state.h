@@ -75,7 +75,7 @@ struct subscription_class {
     int64_t created_ms;         /* when it got its subscription, here or where it came from */
     int64_t next_check_ms;      /* monotonic; when other brokers may be asked again */
     int64_t created_generation; /* the group's generation when the class was created */
-    int64_t generation;         /* the same when it was created or last returned */
+    int64_t generation;         /* the same when it was created, returned or superseded another */
     int64_t seen_ms;            /* when it last had a consumer; may be in the future */
     int64_t needed_ms;  /* when it last had a message for an heir; at first, when it was loaded */
     int64_t retired_ms; /* when it was dropped, or else loaded */

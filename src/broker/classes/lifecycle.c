@@ -246,9 +246,12 @@ static bool has_room(const struct class_group *group)
 
 void class_change_subscription(struct subscription_class *class, const struct subscription_set *set)
 {
+    /* Only added topics start where the other classes are. In its own queues, and in the retry
+     * topic, those have passed messages of this class. */
+    if (class->group->was_split) class_group_pin_offsets(class->group);
     class_set_subscription(class, set);
     note_creation(class, now_ms(class->group));
-    if (class->group->was_split) class_set_start_offsets(class, !class->pops);
+    if (class->group->was_split) class_set_start_offsets(class, false);
     class_listing_publish(class->group);
     class_file_mark(class->group);
 }

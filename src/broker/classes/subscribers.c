@@ -119,12 +119,23 @@ static bool is_listed(const struct classes *table, struct slice group,
     return guests_find(&table->broker->guests, group, slice_text(subscriber->client_id));
 }
 
+/* A client that has changed to topics of other brokers sends no pop that would say so. */
+static bool is_listed_unchanged(const struct classes *table, struct slice group,
+                                const struct subscriber *subscriber)
+{
+    const struct guest *guest =
+        guests_find(&table->broker->guests, group, slice_text(subscriber->client_id));
+    if (!guest) return false;
+    struct slice id = guest->row.subscription_id;
+    return !id.n || subscription_id_parse(id) == subscriber->set->id;
+}
+
 static bool has_expired(const struct classes *table, struct slice group,
                         const struct subscriber *subscriber, const void *ctx)
 {
     (void)ctx;
     return subscriber->expires_ms <= tasks_mono_ms(table->broker->tasks) &&
-           !is_listed(table, group, subscriber);
+           !is_listed_unchanged(table, group, subscriber);
 }
 
 static bool has_left_proxy(const struct classes *table, struct slice group,

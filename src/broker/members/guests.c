@@ -56,7 +56,8 @@ static bool keep(struct guests *g, const struct rpc_conn *conn, const struct gue
     old->stalled_ms = row->stalled_ms;
     old->is_idle = row->is_idle;
     guest->is_listed = old->version == row->version && old->simple == row->simple && slice_eq(old->address, row->address) &&
-                       slice_eq(old->language, row->language) && slice_eq(old->subscription, row->subscription);
+                       slice_eq(old->language, row->language) && slice_eq(old->subscription, row->subscription) &&
+                       slice_eq(old->subscription_id, row->subscription_id);
     return guest->is_listed;
 }
 
@@ -71,6 +72,7 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
         arena_copy(&guest->arena, row->address), arena_copy(&guest->arena, row->client_id), arena_copy(&guest->arena, row->group),
         arena_copy(&guest->arena, row->language), row->version,
         row->simple, arena_copy(&guest->arena, row->subscription), row->held, row->held_ms, row->stalled_ms, row->is_idle,
+        arena_copy(&guest->arena, row->subscription_id),
     };
     memory_count(MEMORY_TABLES, (int64_t)guest->arena.total);
     guest_free(map_put(&g->table, buf_slice(&key), guest));

@@ -13,6 +13,7 @@ static const struct bean_field row_rows[] = {
     ROW(guest_row, simple, "simple", bool, NULL),
     ROW(guest_row, stalled_ms, "stalledMillis", i64, NULL),
     ROW(guest_row, subscription, "subscription", text, NULL),
+    ROW(guest_row, subscription_id, "subscriptionId", text, NULL),
     ROW(guest_row, version, "version", i32, NULL),
 };
 static const struct bean row_bean = BEAN(struct guest_row, row_rows, NULL);

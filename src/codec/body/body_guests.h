@@ -17,6 +17,7 @@ struct guest_row {
     int64_t held_ms;                    /* how long it has had the oldest */
     int64_t stalled_ms;                 /* how much of that time has passed since it last finished one. With no `held`: how long a frozen client has been silent, else 0 */
     bool is_idle;                       /* it waits for messages, and holds none */
+    struct slice subscription_id;       /* empty if the proxy does not know it, or is older than 0.5.0 */
 };
 
 /* All consumers of one proxy. */

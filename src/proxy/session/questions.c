@@ -111,6 +111,7 @@ static void list_consumers(struct proxy *p, struct arena *arena, struct guest_li
             .language = utf8_valid(language) ? language : SLICE(""), .version = RPC_VERSION,
             .simple = c->type == V2_CLIENT_TYPE_SIMPLE_CONSUMER || c->type == V2_CLIENT_TYPE_LITE_SIMPLE_CONSUMER,
             .subscription = report_subscription(&reported, c),
+            .subscription_id = c->subscription ? slice_text(c->subscription_id) : SLICE(""),
         };
         report_holdings(p, c, row);
     }

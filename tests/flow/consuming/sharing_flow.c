@@ -855,6 +855,65 @@ TEST(variants, a_member_that_reconnects_keeps_its_offsets_although_its_class_has
     stop(&s);
 }
 
+TEST(variants, a_class_that_gains_one_keeps_the_retries_that_it_has_not_begun_to_read)
+{
+    struct fleet s = start_idle("A:x", "B:*", NULL);
+    classes_send(s.f, "A", 0, "x0");
+    struct pulled got = consumer_pull_at(&s.each[0], 0, 0);
+    EXPECT_EQ(got.count, 1);
+    s.each[0].last = got.messages[0];
+    consumer_fail_last(&s.each[0], 1);
+    consumer_commit_at(&s.each[0], "A", 0, 1);
+    sim_run_for(s.f->sim, SETTLE_MS);
+    assert_string_equal(consumer_poll(&s.each[1]), "");
+    join(&s, 2, "A:x||y");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0");
+    stop(&s);
+}
+
+/* Pops topic A as a proxy does for this client. */
+static void pop_for_client(struct flow *f, const char *id, const struct subscription_set *set)
+{
+    char digits[SUBSCRIPTION_ID_TEXT];
+    struct pop_header h = pop_fields(f);
+    h.topic = SLICE("A");
+    h.exp = set->filters[0].expression;
+    h.client_id = slice_text(id);
+    h.subscription_id = subscription_id_format(set->id, digits);
+    h.subscription = set->text;
+    EXPECT_EQ(pop_with(f, &h).count, 0);
+}
+
+static void list_client(struct flow *f, const char *id, uint64_t subscription_id)
+{
+    char digits[SUBSCRIPTION_ID_TEXT], body[200];
+    subscription_id_format(subscription_id, digits);
+    snprintf(body, sizeof body,
+             "{\"consumers\":[{\"clientId\":\"%s\",\"group\":\"G\",\"subscriptionId\":\"%s\"}]}",
+             id, digits);
+    struct class_consumer proxy = {f, f->caller};
+    EXPECT_EQ(consumer_request(&proxy, REQUEST_PROXY_CONSUMERS, NULL, NULL, body),
+              RESPONSE_SUCCESS);
+}
+
+TEST(variants, that_of_a_silent_grpc_consumer_ends_only_if_its_proxy_lists_another_subscription)
+{
+    struct fleet s = start_idle("A:x", "A:x", NULL);
+    struct subscription_set *set = NULL;
+    struct class_filter filter = {SLICE("A"), SLICE("TAG"), SLICE("x||y")};
+    EXPECT_OK(subscription_set_new(&filter, 1, &set));
+    list_client(s.f, "grpc", set->id);
+    pop_for_client(s.f, "grpc", set);
+    stay_connected(&s, 2 * ABSENCE_MS);
+    EXPECT_EQ(classes_of(s.f).classes.count, 1);
+    list_client(s.f, "grpc", set->id + 1);
+    stay_connected(&s, ABSENCE_MS + 5000);
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    free(set);
+    stop(&s);
+}
+
 TEST(variants, a_group_that_becomes_isolated_has_none)
 {
     struct fleet s = start_idle("A:x", "A:x||y", NULL);
@@ -918,6 +977,44 @@ TEST(absences, a_superseded_class_leaves_no_copy_of_what_the_other_classes_have_
     EXPECT_EQ(classes_of(s.f).classes.count, 2);
     run(&s, ROUND_MS);
     EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    stop(&s);
+}
+
+TEST(absences, a_class_that_overlaps_two_keeps_its_retries_for_a_consumer_that_returns)
+{
+    struct fleet s = start_idle("A:x", "A:y", "A:x||y||z");
+    classes_send(s.f, "A", 0, "z0");
+    run(&s, ROUND_MS);
+    EXPECT_GOT(&s, ALL, "z0");
+    consumer_fail_last(&s.each[2], 1);
+    consumer_leave(&s.each[2]);
+    consumer_leave(&s.each[1]);
+    run(&s, ABSENCE_MS + 5000);
+    consumer_leave(&s.each[0]);
+    join(&s, 0, "A:x"); /* The restart of another consumer changes nothing. */
+    run(&s, SETTLE_MS);
+    join(&s, 2, "A:x||y||z");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "z0");
+    stop(&s);
+}
+
+TEST(absences, a_class_that_overlaps_two_keeps_its_unacknowledged_pops)
+{
+    struct fleet s = start_popping("x", "y", false);
+    EXPECT_TEXT(pop_bodies(s.f, "x||y||z", false), "x1 y2 z3 x4");
+    classes_send(s.f, "A", 0, "z5");
+    struct pop_header h = pop_fields(s.f);
+    h.topic = SLICE("A");
+    h.exp = SLICE("x||y||z");
+    EXPECT_EQ(pop_with(s.f, &h).count, 1);
+    for (int64_t end_ms = sim_now_ms(s.f->sim) + 2 * ABSENCE_MS; sim_now_ms(s.f->sim) < end_ms;)
+        pop_bodies(s.f, "x", false);
+    for (int i = 0; i < 10; i++) {
+        struct slice bodies = pop_bodies(s.f, "x||y||z", false);
+        snprintf(s.got[0] + strlen(s.got[0]), WORDS_MAX, " %.*s", SLICE_ARG(bodies));
+    }
+    EXPECT(strstr(s.got[0], "z5"));
     stop(&s);
 }
 

@@ -8,6 +8,8 @@
 #include "broker/definitions/definitions.h"
 #include "broker/feature.h"
 #include "broker/members/tally.h"
+#include "codec/handle/pop_info.h"
+#include "meta/names.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -212,21 +214,45 @@ struct subscription_class *share_join_class(struct class_group *group,
     struct subscription_class *class = index >= 0 ? classes[index] : class_by_id(group, set->id);
     /* This comes first, because the class has passed the backlog that the newcomer asks for. */
     for (size_t i = 0; index >= 0 && i < count; i++) {
-        if (classes[i] != class && candidates[i].overlaps && !candidates[i].is_recent)
-            supersede(classes[i]);
+        if (classes[i] == class || !candidates[i].overlaps || candidates[i].is_recent) continue;
+        /* Another instance of a running version asks for nothing new. */
+        if (candidates[index].serves_it && candidates[index].is_recent) continue;
+        classes[index]->generation = ++group->generation; /* Only a later class gets its retries. */
+        supersede(classes[i]);
     }
     return class ? add_variant(class, set) : NULL;
 }
 
 /* --- the periodic work --- */
 
-/* Its consumers would join that live class, which has been consuming their messages. */
-static bool is_superseded(const struct subscription_class *class)
+static bool may_have_retries(struct subscription_class *class)
+{
+    struct broker *b = class_broker(class);
+    struct slice stored_as = class_stored_as(class);
+    struct buf topic = BUF_EMPTY;
+    retry_topic_name(slice_text(class->group->name), &topic);
+    bool has_some = !class->pops && (arrivals_are_pending(class) ||
+                                     handover_has_unread(b, stored_as, buf_slice(&topic)));
+    for (size_t i = 0; !has_some && i < class->set->count; i++) {
+        for (enum pop_kind kind = POP_RETRY_V1; kind < POP_KINDS; kind++) {
+            buf_clear(&topic);
+            pop_topic_name(kind, stored_as, class->set->filters[i].topic, &topic);
+            has_some |= handover_has_unread(b, stored_as, buf_slice(&topic));
+        }
+    }
+    buf_done(&topic);
+    return has_some || class_in_flight(class, false);
+}
+
+/* Its consumers would join that live class, which has been consuming their messages. An absence
+ * keeps no retries, so a class stays for those that the live one may not subscribe to. */
+static bool is_superseded(struct subscription_class *class)
 {
     if (class->retired || !class->gone || is_recent(class)) return false;
     for (size_t i = 0; i < class->group->count; i++) {
         const struct subscription_class *other = class->group->classes[i];
-        if (!other->gone && class_overlaps(other->set, class)) return true;
+        if (other->gone || !class_overlaps(other->set, class)) continue;
+        if (class_covers(other->set, class) || !may_have_retries(class)) return true;
     }
     return false;
 }
