@@ -260,16 +260,17 @@ err_t class_enter(struct classes *table, struct slice name, const struct subscri
                   uint64_t from_id, enum consume_type type, struct subscription_class **out)
 {
     struct class_group *group = class_group_ensure(table, name);
+    /* A consumer that subscribes topic by topic leaves classes behind that only it has used. */
+    struct subscription_class *from = class_by_id(group, from_id);
+    bool outgrown = from && from->members == 1 && !from->departed && class_covers(set, from);
     struct subscription_class *class =
-        group->shares ? share_join_class(group, set, has_room(group)) : class_by_id(group, set->id);
+        group->shares ? share_join_class(group, set, outgrown ? from : NULL, has_room(group))
+                      : class_by_id(group, set->id);
     if (class) {
         class_note_consumer(class, now_ms(group));
         *out = class;
         return NULL;
     }
-    /* A consumer that subscribes topic by topic leaves classes behind that only it has used. */
-    struct subscription_class *from = class_by_id(group, from_id);
-    bool outgrown = from && from->members == 1 && !from->departed && class_covers(set, from);
     if (outgrown && group->count == 1 && class_has_group_name(from)) {
         class = from;
         class_set_subscription(class, set);

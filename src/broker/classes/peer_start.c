@@ -89,7 +89,7 @@ static void add_variants(const struct peer_check *check, struct subscription_cla
     const struct map_entry *entry;
     for (size_t at = 0; class->group->shares && (entry = map_next(&check->variants, &at));) {
         if (class_overlaps(entry->value, class))
-            share_join_class(class->group, entry->value, false);
+            share_join_class(class->group, entry->value, NULL, false);
     }
 }
 

@@ -240,6 +240,20 @@ TEST(sharing, a_later_deployment_joins_the_live_class_and_ends_the_classes)
     stop(&s);
 }
 
+TEST(sharing, a_new_version_that_subscribes_topic_by_topic_loses_and_repeats_nothing)
+{
+    struct fleet s = start_with("A:x B:*", "A:y");
+    send_all(&s, "A", "x y");
+    assert_string_equal(consumer_poll(&s.each[0]), "x0 x1");
+    consumer_subscribe(&s.each[1], "A:y B:*");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "y0 y1");
+    send_all(&s, "B", "b");
+    run(&s, SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "b0 b1");
+    stop(&s);
+}
+
 TEST(sharing, the_subscription_of_a_consumer_that_is_away_survives_a_kill_of_the_broker)
 {
     struct fleet s = start_with("A:x", "A:x||y");

@@ -190,7 +190,9 @@ static void supersede(struct subscription_class *class)
 }
 
 struct subscription_class *share_join_class(struct class_group *group,
-                                            const struct subscription_set *set, bool has_room)
+                                            const struct subscription_set *set,
+                                            const struct subscription_class *outgrown,
+                                            bool has_room)
 {
     /* A consumer that names no topic, as in assign mode, is no reason to divide the offsets. */
     if (!set->count)
@@ -205,7 +207,7 @@ struct subscription_class *share_join_class(struct class_group *group,
         candidates[count++] = (struct class_candidate){
             .serves_it = variants_find(class, set->id) || class->set->id == set->id,
             .overlaps = class_overlaps(set, class) || (!class->set->count && !group->was_split),
-            .is_recent = is_recent(class),
+            .is_recent = is_recent(class) && class != outgrown,
             .seen_ms = class->members ? INT64_MAX : class->seen_ms,
         };
     }

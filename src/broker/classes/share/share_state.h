@@ -88,9 +88,12 @@ void share_begin_unless_equal(struct classes *table, struct slice group, uint64_
 void share_begin_if_listed(struct classes *table, struct slice group);
 
 /* Returns the class that a consumer with this set joins, and makes the set one of its variants.
- * Returns NULL if it needs a new class. */
+ * Returns NULL if it needs a new class. `outgrown` may be NULL: only this consumer has used that
+ * class, before it widened its subscription. */
 struct subscription_class *share_join_class(struct class_group *group,
-                                            const struct subscription_set *set, bool has_room);
+                                            const struct subscription_set *set,
+                                            const struct subscription_class *outgrown,
+                                            bool has_room);
 
 /* Expires variants, and drops the gone classes that a live one overlaps. */
 void share_tend_group(struct class_group *group);
