@@ -10,15 +10,16 @@
 
 /* --- reading --- */
 
-/* The caller sets the fields up to `lacks_filter`, and zeroes the rest. */
+/* The caller sets the fields up to `awaits_heartbeat`, and zeroes the rest. */
 struct share_read {
     struct broker *broker;
     struct rpc_conn *conn;
     struct group_queue queue; /* `group` is the storage name. */
     struct slice origin;      /* For a pop, the topic that it names. */
     bool pops, is_ordered;
-    bool only_looks;   /* It is a notification, which copies and counts nothing. */
-    bool lacks_filter; /* The read's filter may not be its sender's own. */
+    bool only_looks;       /* It is a notification, which copies and counts nothing. */
+    bool lacks_filter;     /* The read's filter may not be its sender's own. */
+    bool awaits_heartbeat; /* A pull of a retry topic, on a new connection without a heartbeat. */
 
     struct subscription_class *class; /* NULL if the group has none in mode share. */
     struct shared_queue *state;

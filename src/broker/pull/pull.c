@@ -191,6 +191,7 @@ static int64_t read_for(struct broker *b, const struct pull_header *h, struct sl
     };
     struct group_queue queue = {name, h->topic, h->queue_id};
     struct share_read shared = {b, quota->call->conn, queue, .lacks_filter = filter->is_guess};
+    shared.awaits_heartbeat = topic_name_is_retry(h->topic) && pull_precedes_heartbeat(b, quota->call);
     bool is_shared = share_begin_read(&shared, &r), is_barred = false;
     if (barrier_covers_pull(b, &queue)) {
         is_barred = barrier_read(b, name, &r, out);

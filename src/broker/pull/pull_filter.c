@@ -95,15 +95,19 @@ static bool is_version_of_start(struct broker *b, struct member *member, int64_t
     return version <= member->start_version;
 }
 
+bool pull_precedes_heartbeat(struct broker *b, const struct call *call)
+{
+    enum { FIRST_HEARTBEAT_MS = 35000 };
+    int64_t age_ms = tasks_wall_ms(b->tasks) - rpc_conn_activity(call->conn)->opened_ms;
+    return age_ms >= 0 && age_ms < FIRST_HEARTBEAT_MS &&
+           !members_client_of(&b->members, rpc_conn_id(call->conn));
+}
+
 /* Java 4 and Go send no heartbeat when they connect again, as after a proxy's crash. libskylark
  * answers the refusal with a heartbeat. */
 static bool awaits_heartbeat(struct broker *b, const struct call *call, const struct pull_header *h)
 {
-    enum { FIRST_HEARTBEAT_MS = 35000 };
-    if (call->language == LANGUAGE_OTHER) return false;
-    int64_t age_ms = tasks_wall_ms(b->tasks) - rpc_conn_activity(call->conn)->opened_ms;
-    return age_ms >= 0 && age_ms < FIRST_HEARTBEAT_MS &&
-           !members_client_of(&b->members, rpc_conn_id(call->conn)) &&
+    return call->language != LANGUAGE_OTHER && pull_precedes_heartbeat(b, call) &&
            offsets_find(b->offsets, h->topic, h->consumer_group) &&
            is_tolerant(b, h->consumer_group) &&
            !groups_is_read_forbidden(b->groups, h->consumer_group, h->topic);

@@ -34,6 +34,8 @@ struct pull_filter {
 /* Errors: with the code and the wording that clients know; *forbidden, when it is not 0, goes with them. */
 err_t pull_filter_open(struct broker *b, const struct call *call, const struct pull_header *h, const struct group *group,
                        struct pull_filter *out, int32_t *forbidden) MUST_CHECK;
+/* Returns whether the connection is so new that its first heartbeat may still come. */
+bool pull_precedes_heartbeat(struct broker *b, const struct call *call);
 /* Harmless for PULL_FILTER_EMPTY. */
 void pull_filter_done(struct pull_filter *f);
 /* For one read of the store; NULL: everything matches. */

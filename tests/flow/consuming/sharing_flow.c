@@ -329,6 +329,33 @@ TEST(sharing, a_pull_before_its_heartbeat_skips_nothing_in_a_group_that_had_disj
     stop(&s);
 }
 
+static struct pulled pull_retries(struct class_consumer *c)
+{
+    struct pull_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("%RETRY%G"), .max_msg_nums = 32};
+    int32_t opaque = caller_request(c->caller, REQUEST_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+    return consumer_await_pull(c, opaque, SETTLE_MS);
+}
+
+TEST(sharing, a_consumer_gets_no_copy_before_its_first_heartbeat)
+{
+    struct fleet s = start_with("A:x", "A:x||y");
+    consumer_leave(&s.each[1]);
+    run(&s, ABSENCE_MS);
+    send_all(&s, "A", "y");
+    run(&s, ROUND_MS);
+    consumer_leave(&s.each[0]);
+    sim_run_for(s.f->sim, SETTLE_MS);
+    join(&s, 1, "A:y");
+    sim_run_for(s.f->sim, SETTLE_MS);
+    s.each[0] = consumer_connect(s.f, "c0");
+    struct pulled got = pull_retries(&s.each[0]);
+    EXPECT_EQ(got.code, RESPONSE_PULL_NOT_FOUND);
+    EXPECT_EQ(got.next, 0);
+    EXPECT_EQ(pull_retries(&s.each[1]).count, 2);
+    stop(&s);
+}
+
 static void lock_queues(struct class_consumer *c, int32_t queue_id)
 {
     char body[200];

@@ -120,6 +120,7 @@ static enum share_action decide(const struct share_read *read, struct slice reco
         .is_ordered = read->is_ordered,
         .is_retry = read->is_retry,
         .copies = count_copies(read, properties),
+        .awaits_heartbeat = read->awaits_heartbeat,
     };
     if (pulls_retries(read)) {
         /* This filter leaves out the retries of other classes. */

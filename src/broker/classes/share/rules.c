@@ -63,6 +63,8 @@ static enum share_action decide_pulled_retry(const struct message_facts *facts)
     if (facts->is_ordered && !facts->copies) return SHARE_DELIVER;
     if (facts->is_ordered)
         return facts->reader_subscribes || facts->has_subscriber ? SHARE_LOSE : SHARE_PASS;
+    /* It may be of a version that the broker does not know, as after a restart. */
+    if (facts->copies && facts->awaits_heartbeat) return SHARE_WAIT;
     if (facts->reader_subscribes) return SHARE_DELIVER;
     /* A push consumer would hand it to its listener, though it is for another version. */
     if (facts->has_copy_reader) return pass_on(facts);

@@ -43,6 +43,7 @@ struct message_facts {
     bool pops, is_ordered; /* How the reader consumes. */
     bool is_retry;         /* The message is in a retry topic. */
     int copies;            /* How often it has been copied. */
+    bool awaits_heartbeat; /* The reader has just connected, and has not said what it wants. */
 };
 
 enum share_action share_decide_message(const struct message_facts *facts);

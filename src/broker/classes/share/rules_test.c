@@ -71,6 +71,9 @@ TEST(share_rules, a_message_for_another_consumer_is_copied_awaited_or_counted)
         {{.is_retry = true}, SHARE_DELIVER},
         {{.is_retry = true, .copies = 1}, SHARE_PASS},
         {{.is_retry = true, .copies = 1, .reader_subscribes = true}, SHARE_DELIVER},
+        {{.is_retry = true, .awaits_heartbeat = true}, SHARE_DELIVER},
+        {{.is_retry = true, .copies = 1, .reader_subscribes = true, .awaits_heartbeat = true},
+         SHARE_WAIT},
         {{WANTED, .is_retry = true, .copies = 1}, SHARE_COPY},
         {{WANTED, .is_retry = true, .copies = 2}, SHARE_WAIT},
         {{WANTED, .is_retry = true, .is_ordered = true}, SHARE_DELIVER},
@@ -86,8 +89,8 @@ TEST(share_rules, a_message_for_another_consumer_is_copied_awaited_or_counted)
 TEST(share_rules, no_subscribed_message_is_passed_in_silence_or_copied_for_an_ordered_reader)
 {
     for (unsigned bits = 0; bits < 64 * (SHARE_COPIES_MAX + 1); bits++) {
-        struct message_facts facts = {bits & 1,  bits & 2,  bits & 4,      bits & 8,
-                                      bits & 16, bits & 32, (int)bits / 64};
+        struct message_facts facts = {bits & 1,  bits & 2,  bits & 4,       bits & 8,
+                                      bits & 16, bits & 32, (int)bits / 64, false};
         if ((facts.has_copy_reader && !facts.has_subscriber) || (facts.copies && !facts.is_retry))
             continue;
         enum share_action action = share_decide_message(&facts);
