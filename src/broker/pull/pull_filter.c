@@ -126,6 +126,15 @@ static bool open_saved(struct broker *b, const struct pull_header *h, struct pul
     return true;
 }
 
+/* Clients do not check SQL92 themselves, and the sender may have an expression that this broker has
+ * not seen since its start. A group with classes knows the expressions of its consumers. */
+static bool may_have_other_sql(struct broker *b, const struct call *call, const struct pull_header *h,
+                               const struct subscription *known)
+{
+    return slice_eq(h->expression_type, SLICE("SQL92")) && h->sub_version != known->version &&
+           classes_mode(b, h->consumer_group) == CONSISTENCY_SHARE && pull_precedes_heartbeat(b, call);
+}
+
 /* The pull relies on what the group's heartbeats said. */
 static err_t open_known(struct broker *b, const struct call *call, const struct pull_header *h, const struct group *group,
                         struct pull_filter *out, int32_t *forbidden)
@@ -150,7 +159,8 @@ static err_t open_known(struct broker *b, const struct call *call, const struct 
     bool is_declared = one && one->subscribed;
     bool takes_newest = !is_declared && (!isolates || share_is_unsplit(b, h->consumer_group));
     const struct interest *x = takes_newest ? members_interest(members, h->topic) : members_own_interest(members, one, h->topic);
-    if (!x) return err_new(ERR_SUBSCRIPTION_MISSING, "the consumer's subscription not exist" SEE_FAQ);
+    if (!x || may_have_other_sql(b, call, h, &x->subscription))
+        return err_new(ERR_SUBSCRIPTION_MISSING, "the consumer's subscription not exist" SEE_FAQ);
     if (x->subscription.version < h->sub_version) {
         members_outdated(&b->members, call->conn, h->consumer_group);
         if (may_serve_unfiltered(b, h, &x->subscription)) return NULL;

@@ -738,6 +738,18 @@ static int32_t pull_with_version(struct class_consumer *c, int64_t version)
     return consumer_request(c, REQUEST_PULL_MESSAGE, &pull_kind, &h, NULL);
 }
 
+TEST(sharing, a_pull_with_sql92_is_not_served_by_the_filter_of_another_before_its_heartbeat)
+{
+    struct fleet s = start();
+    join(&s, 0, "A:*");
+    classes_send(s.f, "A", 0, "y0");
+    s.each[1] = consumer_connect(s.f, "c1");
+    EXPECT_EQ(pull_with_version(&s.each[1], -7), RESPONSE_SUBSCRIPTION_NOT_EXIST);
+    consumer_subscribe(&s.each[1], "A:*");
+    EXPECT_EQ(pull_with_version(&s.each[1], -7), RESPONSE_SUCCESS);
+    stop(&s);
+}
+
 TEST(following, a_java_consumer_that_skips_the_heartbeat_of_its_first_rebalance_does_not_stall)
 {
     for (int isolates = 0; isolates < 2; isolates++) {
