@@ -288,7 +288,7 @@ static int64_t queues_in_flight(const struct broker *b, struct slice stored_as, 
     int64_t count = 0;
     for (; queue.queue_id < queues; queue.queue_id++) {
         struct pop_progress progress = pop_progress_of(b, &queue);
-        count += ordered_only ? progress.ordered : progress.concurrent;
+        count += ordered_only ? progress.ordered : progress.concurrent + progress.retrying;
     }
     return count;
 }

@@ -27,6 +27,7 @@ struct lease_queue {
     size_t out;                 /* messages */
     size_t postponed;           /* those of them that are INVISIBLE_POSTPONED */
     uint32_t storing;           /* check points that are not stored yet */
+    uint32_t retries_storing;   /* messages that are no longer out, and not yet in the retry topic */
     int64_t used_ms;            /* the owner's */
     int64_t popped_ms;          /* monotonic time of the last pop, for diagnosis */
     uint64_t popped_by;         /* the connection id of that pop */

@@ -36,6 +36,7 @@ struct pop_progress pop_progress_of(const struct broker *broker, const struct gr
     if (leases) {
         progress.concurrent = (int64_t)leases->out;
         progress.postponed = (int64_t)leases->postponed;
+        progress.retrying = leases->retries_storing;
         progress.popped_ms = leases->popped_ms;
         progress.popped_by = leases->popped_by;
         progress.is_popped_by_http = leases->is_popped_by_http;

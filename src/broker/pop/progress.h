@@ -10,6 +10,7 @@ struct pop_progress {
     int64_t concurrent; /* unacknowledged messages that the consumer offset has already passed */
     int64_t ordered;    /* unacknowledged messages of ordered pops, which hold the offset back */
     int64_t postponed;  /* those of both kinds that wait for a retry */
+    int64_t retrying;   /* further messages, whose retry is being stored */
     int64_t popped_ms;  /* monotonic time of the last pop of the queue; 0 if none is remembered */
     uint64_t popped_by; /* the connection id of that pop */
     bool is_popped_by_http;

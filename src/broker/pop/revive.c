@@ -279,6 +279,7 @@ static void put_done(void *ctx, err_t e)
     struct revival *r = put->revival;
     bool lost = e && err_code(e) != ERR_FLUSH_DISK_TIMEOUT;
     r->putting--;
+    r->point->queue->retries_storing--;
     if (lost) {
         r->done &= ~((uint32_t)1 << put->at);
         r->point->untold &= ~((uint32_t)1 << put->at);
@@ -318,6 +319,7 @@ static enum put_result put_retry(struct revival *r, const struct message *m, con
     err_t e = write_gate_append_followup(p->broker, &retry, put_done, put, &put->appended);
     if (!e) {
         r->putting++;
+        r->point->queue->retries_storing++;
         struct slice group = classes_group_name(p->broker, r->point->queue->group);
         struct buf text = BUF_EMPTY;
         struct slice shown =

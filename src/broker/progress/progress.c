@@ -145,7 +145,7 @@ struct queue_progress progress_of_queue(struct broker *b, const struct group_que
     if (needs_min_offset && !(options & PROGRESS_WITH_EXPIRED))
         skip_gone(b, queue, options, &progress);
     if (progress.max_offset > progress.next) progress.unread = progress.max_offset - progress.next;
-    progress.lag = progress.unread + progress.pops.concurrent;
+    progress.lag = progress.unread + progress.pops.concurrent + progress.pops.retrying;
     progress.in_flight = progress.pops.concurrent + progress.pops.ordered;
     return progress;
 }

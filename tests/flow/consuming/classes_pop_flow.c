@@ -237,6 +237,23 @@ TEST(pop_classes, messages_in_flight_survive_when_their_class_takes_the_groups_n
     expect_in_flight_to_survive(drop_first_class);
 }
 
+TEST(pop_classes, a_former_name_stays_while_a_retry_is_being_stored_under_it)
+{
+    struct flow *f = classes_flow_start("flushDiskType=SYNC_FLUSH");
+    f->stays_warm = true;
+    expect_nothing(f, "x");
+    expect_nothing(f, "y");
+    classes_send(f, "A", 0, "y0");
+    pop_one(f, "y", "y0");
+    drop_first_class(f);
+    sim_run_for(f->sim, 2000);
+    sim_process_delay_work(f->process, 3000);
+    sim_run_for(f->sim, REVIVED_MS + 30000);
+    sim_process_delay_work(f->process, 0);
+    pop_for(f, "y", REVIVED_MS, "y0");
+    flow_stop(f);
+}
+
 TEST(pop_classes, messages_in_flight_survive_when_the_group_leaves_isolate)
 {
     expect_in_flight_to_survive(leave_isolate);
