@@ -107,6 +107,19 @@ TEST(share_rules, no_subscribed_message_is_passed_in_silence_or_copied_for_an_or
     }
 }
 
+TEST(share_rules, before_a_heartbeat_only_pulled_copies_wait)
+{
+    for (unsigned bits = 0; bits < 64 * (SHARE_COPIES_MAX + 1); bits++) {
+        struct message_facts facts = {bits & 1,  bits & 2,  bits & 4,       bits & 8,
+                                      bits & 16, bits & 32, (int)bits / 64, false};
+        enum share_action usual = share_decide_message(&facts);
+        facts.awaits_heartbeat = true;
+        bool is_pulled_copy = facts.is_retry && !facts.pops && facts.copies;
+        EXPECT_EQ(share_decide_message(&facts),
+                  is_pulled_copy && !facts.is_ordered ? SHARE_WAIT : usual);
+    }
+}
+
 #define TURN(...) share_decide_turn(&(struct turn_facts){.holder_is_connected = true, __VA_ARGS__})
 
 TEST(share_rules, a_queue_changes_hands_when_its_holder_has_finished_or_left)
