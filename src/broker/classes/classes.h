@@ -46,6 +46,9 @@ void classes_apply_modes(struct broker *b);
  * heartbeat. On an error it is no member any more. Errors: REFUSED, INVALID. */
 err_t classes_admit_member(struct broker *b, struct rpc_conn *conn, struct slice group) MUST_CHECK;
 
+/* Call before the member on this connection leaves at its own request. */
+void classes_note_unregister(struct broker *b, struct rpc_conn *conn, struct slice group);
+
 /* Recounts the members of the group's classes after one has joined or left. */
 void classes_members_changed(struct broker *b, struct slice group);
 
@@ -99,7 +102,8 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
 
 /* Does the same for the commit of `offset`. The sender's host alone names a class only for offsets
  * that this class has reached. Once a consumer of the group has changed class, that also holds for
- * a sender without a heartbeat whose topic only one class reads. */
+ * a sender without a heartbeat whose topic only one class reads. A consumer that has
+ * just unregistered still has its class, for the offsets that this class has pulled. */
 struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
                                     int64_t offset);
 

@@ -19,6 +19,9 @@ enum { CLASS_PREDECESSORS = 16 };
 /* A group remembers the subscriptions of this many push consumers. */
 enum { CLASS_CLIENTS_MAX = 256 };
 
+/* A group remembers this many consumers that have unregistered. */
+enum { CLASS_UNREGISTERED_MAX = 32 };
+
 /* A class remembers this many hosts of its members, and as many brokers that lack it. */
 enum { CLASS_NAMES_MAX = 256 };
 
@@ -112,6 +115,11 @@ struct ended_class {
     int64_t at_ms;
 };
 
+struct unregistered_consumer {
+    uint64_t conn_id;
+    uint64_t class_id; /* 0: it may have the offsets of another class */
+};
+
 struct class_group {
     struct classes *table;
     char *name;
@@ -124,6 +132,8 @@ struct class_group {
     int64_t next_survey_ms; /* monotonic; when other brokers are asked for their classes */
     struct list clients;    /* struct known_client, oldest first */
     size_t client_count;
+    struct unregistered_consumer unregistered[CLASS_UNREGISTERED_MAX]; /* a ring of the last ones */
+    size_t unregistered_count;
     uint64_t version; /* the table's version at this group's last change */
     size_t unplaced;  /* members without subscription, which get a class when they use offsets */
     bool isolated;    /* false: only merged records are left */

@@ -133,12 +133,50 @@ static bool may_have_changed_class(struct broker *b, const struct class_request 
            classes_subscribe_to(b, request->group, request->filter.topic);
 }
 
+/* The Java client sends its last commits one-way, and its request to unregister overtakes them.
+ * A member that has changed class may still have offsets from its former filter (invariant SC5). */
+void classes_note_unregister(struct broker *b, struct rpc_conn *conn, struct slice name)
+{
+    struct class_group *group = class_group_isolated(feature_classes(b), name);
+    const struct member *member = group ? members_find(&b->members, conn, name) : NULL;
+    if (!member) return;
+    bool has_changed_class = member->offset_check == OFFSET_CHECK_COMMITTED;
+    group->unregistered[group->unregistered_count++ % CLASS_UNREGISTERED_MAX] =
+        (struct unregistered_consumer){rpc_conn_id(conn), has_changed_class ? 0 : member->class_id};
+}
+
+static const struct subscription_class *find_former_class(const struct class_group *group,
+                                                          const struct rpc_conn *conn)
+{
+    size_t count = group->unregistered_count;
+    for (size_t age = 1; age <= count && age <= CLASS_UNREGISTERED_MAX; age++) {
+        const struct unregistered_consumer *consumer =
+            &group->unregistered[(count - age) % CLASS_UNREGISTERED_MAX];
+        if (consumer->conn_id == rpc_conn_id(conn)) return class_by_id(group, consumer->class_id);
+    }
+    return NULL;
+}
+
+static struct slice resolve_last_commit(struct broker *b, const struct class_request *request,
+                                        int64_t offset)
+{
+    const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
+    const struct subscription_class *class = group ? find_former_class(group, request->conn) : NULL;
+    if (!class || members_find(&b->members, request->conn, request->group))
+        return (struct slice){NULL, 0};
+    struct slice stored_as = class_stored_as(class);
+    const struct queue_offsets *known =
+        offsets_of_queue(b->offsets, request->filter.topic, stored_as, request->queue_id);
+    return known && offset <= known->pulled ? stored_as : (struct slice){NULL, 0};
+}
+
 /* This also covers a neighbor that has never reached the main port. */
 struct slice classes_resolve_commit(struct broker *b, const struct class_request *request,
                                     int64_t offset)
 {
     struct slice stored_as = classes_resolve(b, request);
-    if (!stored_as.p || members_find(&b->members, request->conn, request->group)) return stored_as;
+    if (!stored_as.p) return resolve_last_commit(b, request, offset);
+    if (members_find(&b->members, request->conn, request->group)) return stored_as;
     const struct queue_offsets *known =
         offsets_of_queue(b->offsets, request->filter.topic, stored_as, request->queue_id);
     if (known && (offset <= known->pulled || offset <= known->committed)) return stored_as;

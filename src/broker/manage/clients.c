@@ -153,6 +153,7 @@ void handle_unregister_client(struct broker *b, struct call *call)
     }
     if (h.producer_group.n && !slice_eq(h.producer_group, SLICE("CLIENT_INNER_PRODUCER")))
         incidents_note(b, INCIDENT_PRODUCER_SHUTDOWN, SLICE(""));
+    if (h.consumer_group.n) classes_note_unregister(b, call->conn, h.consumer_group);
     members_leave(&b->members, call->conn, h.producer_group, h.consumer_group);
     /* After a proxy's restart, it may still be a member by its former connection. */
     struct client *former = h.consumer_group.n ? members_consumer_by_id(&b->members, h.consumer_group, h.client_id) : NULL;

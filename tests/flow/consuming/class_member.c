@@ -484,9 +484,12 @@ void class_member_stop(struct class_member *m, bool clean)
     if (clean) {
         struct unregister_client_header h = {.client_id = slice_text(m->client_id),
                                              .consumer_group = SLICE("G")};
-        class_member_settle(m);
+        bool commits_late = m->client_id[0] % 2; /* as the Java client often does */
+        settle_held(m);
+        if (!commits_late) commit_all(m);
         EXPECT_EQ(call(m, REQUEST_UNREGISTER_CLIENT, &unregister_client_kind, &h, SLICE("")),
                   RESPONSE_SUCCESS);
+        if (commits_late) commit_all(m);
     }
     caller_close(m->caller);
     m->caller = NULL;

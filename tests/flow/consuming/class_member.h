@@ -57,7 +57,7 @@ void class_trace(const struct class_world *w, const char *format, ...) PRINTF_LI
 /* Connects with a new client id and sends the first heartbeat. */
 void class_member_start(struct class_member *m, struct class_world *w, int class_id);
 
-/* Disconnects; a clean stop commits or acknowledges, and unregisters first. */
+/* Disconnects; a clean stop first acknowledges, and commits before or after it unregisters. */
 void class_member_stop(struct class_member *m, bool clean);
 
 /* Changes the subscription of a running member, on the same connection. */

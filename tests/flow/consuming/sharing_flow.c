@@ -224,6 +224,46 @@ TEST(sharing, disjoint_subscriptions_are_classes_and_a_gone_one_keeps_its_messag
     stop(&s);
 }
 
+static void unregister(struct class_consumer *c)
+{
+    struct unregister_client_header h = {.client_id = slice_text(c->id),
+                                         .consumer_group = SLICE("G")};
+    EXPECT_EQ(consumer_request(c, REQUEST_UNREGISTER_CLIENT, &unregister_client_kind, &h, NULL),
+              RESPONSE_SUCCESS);
+}
+
+TEST(sharing, a_commit_just_after_unregistering_counts_for_what_the_class_has_pulled)
+{
+    struct fleet s = start_with("A:x", "A:y");
+    send_all(&s, "A", "x y");
+    for (int i = 0; i < 2; i++) {
+        EXPECT_EQ(consumer_pull_at(&s.each[i], 0, 0).next, 2);
+        unregister(&s.each[i]);
+    }
+    send_all(&s, "A", "x");
+    consumer_commit_at(&s.each[0], "A", 0, 3);
+    EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), 0);
+    consumer_commit_at(&s.each[0], "A", 0, 2);
+    EXPECT_EQ(classes_stored_offset(s.f, 0, "A", 0), 2);
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), 0);
+    consumer_commit_at(&s.each[1], "A", 0, 2);
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), 2);
+    stop(&s);
+}
+
+TEST(sharing, a_commit_after_unregistering_is_ignored_if_the_consumer_had_changed_class)
+{
+    struct fleet s = start_with("A:x", "A:y");
+    send_all(&s, "A", "x y");
+    for (int i = 0; i < 2; i++)
+        EXPECT_EQ(consumer_pull_at(&s.each[i], 0, 0).next, 2);
+    EXPECT_EQ(consumer_subscribe(&s.each[0], "A:y"), RESPONSE_SUCCESS);
+    unregister(&s.each[0]);
+    consumer_commit_at(&s.each[0], "A", 0, 2);
+    EXPECT_EQ(classes_stored_offset(s.f, 1, "A", 0), 0);
+    stop(&s);
+}
+
 TEST(sharing, a_later_deployment_joins_the_live_class_and_ends_the_classes)
 {
     struct fleet s = start_with("A:x", "A:y");

@@ -95,7 +95,8 @@ struct subscription_class *share_join_class(struct class_group *group,
                                             const struct subscription_class *outgrown,
                                             bool has_room);
 
-/* Expires variants, and drops the gone classes that a live one overlaps. */
+/* Expires variants, and drops the gone classes that a live one overlaps, unless they may have
+ * retries that it does not subscribe to. */
 void share_tend_group(struct class_group *group);
 
 /* Returns whether the group's consumers agree again, so that it needs no class. */
