@@ -11,7 +11,9 @@
 #include <stdlib.h>
 
 enum {
-    RETRY_MS = 5000,
+    /* Consumers are served after a failed write, and a crash before the retry forgets their
+       classes. */
+    RETRY_MS = 1000,
     HOLD_STEP_MS = 5,
 };
 
