@@ -311,12 +311,19 @@ static void begin_survey(struct broker *b, struct topic_state *state, bool asks_
     list_init(&survey->waiters);
     timer_init(&survey->deadline, release_waiters, survey);
     timer_start(b->tasks, &survey->deadline, WAIT_MS);
-    if (asks_all && topic_is_shared(b, slice_text(state->name))) {
-        ask_placed_peers(survey, slice_text(state->name));
+    struct slice topic = slice_text(state->name);
+    if (asks_all && topic_is_shared(b, topic)) {
+        ask_placed_peers(survey, topic);
         return;
     }
-    topic_peers_visit(b, slice_text(state->name),
-                      (struct topic_peers_visitor){ask_peer, finish_step, survey});
+    /* A crash may have cut off the survey of a new queue, and the route lacks brokers that are
+     * down. So until a survey is complete, it also asks those that the definition names. */
+    bool is_first = !state->changed_ms && !state->was_complete;
+    if (is_first && topic_is_shared(b, topic) && definitions_get(b, &topic_definitions, topic).n) {
+        survey->pending++;
+        ask_placed_peers(survey, topic);
+    }
+    topic_peers_visit(b, topic, (struct topic_peers_visitor){ask_peer, finish_step, survey});
 }
 
 bool later_queues_knows_groups(struct broker *b, struct slice topic, int64_t since_ms)
