@@ -48,6 +48,11 @@ void forecast_add_note(struct forecast *f, struct loss_note note)
 
 /* --- What goes --- */
 
+static bool only_keeps_more(const struct topic_change *c)
+{
+    return c->shows_more && !c->checks_time && !c->checks_size && !c->removed_end;
+}
+
 static bool is_removed(const struct topic_change *c, const struct queue_cut *q)
 {
     return q->queue_id >= c->removed_from && q->queue_id < c->removed_end;
@@ -86,6 +91,21 @@ static MUST_CHECK bool count_expired(struct forecast *f, const struct topic_chan
     return true;
 }
 
+/* Returns the end of the messages to count. Some may be stored and not yet readable, because they
+ * await a sync or the replicas, or a disk error holds up their queue entries. A deletion takes
+ * them all. Other changes need their entries, and after that error they are acknowledged. */
+static int64_t find_end(struct forecast *f, const struct topic_change *c, int32_t queue_id)
+{
+    struct store *store = f->walk.broker->store;
+    int64_t next_offset = store_next_offset(store, c->topic, queue_id);
+    int64_t max_offset = store_max_offset(store, c->topic, queue_id);
+    if (max_offset >= next_offset) return max_offset; /* Also if only the tier has the queue. */
+    if (c->deletes) return next_offset;
+    const char *why;
+    if (!only_keeps_more(c)) f->is_unknown |= !store_is_working(store, &why);
+    return max_offset;
+}
+
 static enum walk_result cut_by_time(struct forecast *f, const struct topic_change *c)
 {
     struct broker *b = f->walk.broker;
@@ -96,7 +116,7 @@ static enum walk_result cut_by_time(struct forecast *f, const struct topic_chang
     for (; f->at < (size_t)end; f->at++, f->walk.budget--) {
         if (f->walk.budget <= 0) return WALK_MORE;
         struct queue_cut q = {(int32_t)f->at, .held_from = INT64_MAX};
-        q.fits_from = q.max_offset = store_max_offset(b->store, c->topic, q.queue_id);
+        q.fits_from = q.max_offset = find_end(f, c, q.queue_id);
         if (!q.max_offset) continue;
         f->walk.budget -= COST_OF_READ;
         if (!store_try_min_offset(b->store, c->topic, q.queue_id, &q.min_offset)) return WALK_COLD;
@@ -376,11 +396,6 @@ static void report_restored(struct forecast *f)
                             "until that file goes");
     f->report.restored = arena_copy(&f->arena, buf_slice(&text));
     buf_done(&text);
-}
-
-static bool only_keeps_more(const struct topic_change *c)
-{
-    return c->shows_more && !c->checks_time && !c->checks_size && !c->removed_end;
 }
 
 static void give_up(struct forecast *f)

@@ -146,7 +146,9 @@ static void log_deletion(struct broker *b, const struct topic_config *topic)
             messages = -1;
             break;
         }
-        messages += store_max_offset(b->store, topic->name, i) - first;
+        /* The second call is for a queue that only the tier has. */
+        int64_t end = store_next_offset(b->store, topic->name, i);
+        messages += (end ?: store_max_offset(b->store, topic->name, i)) - first;
     }
     store_forget_cold(b->store);
     if (!messages) return;
