@@ -110,12 +110,22 @@ static bool needs_saving(const struct known *before, const struct known *now)
            !slice_eq(a->cluster, b->cluster) || !slice_eq(a->version, b->version);
 }
 
+/* A proxy's last report can arrive after the first one of its next run. */
+static bool is_late_stop(const struct known_members *members, const struct known *known,
+                         const struct cluster_member *report, const struct rpc_conn *conn)
+{
+    if (!known || !known->conn || report->state != MEMBER_STOPPED) return false;
+    return known->conn != conn && state_of(members, known) == MEMBER_UP;
+}
+
 /* `conn` is NULL for a member from the file. */
 static err_t put_under(struct known_members *members, struct slice key,
                        const struct cluster_member *member, struct rpc_conn *conn)
 {
     struct map *table = &members->of_kind[member->kind];
-    struct known *known = known_new(*member), *before = map_get(table, key);
+    struct known *before = map_get(table, key);
+    if (is_late_stop(members, before, member, conn)) return NULL;
+    struct known *known = known_new(*member);
     if (!known) return err_new(ERR_INVALID, "a member's text exceeds %d bytes", MEMBER_TEXT_MAX);
     bool is_proxy_report = conn && member->kind == MEMBER_PROXY;
     if (!before && is_proxy_report) remove_former_runs(members, member);

@@ -815,6 +815,22 @@ TEST(members, a_proxy_is_replaced_by_its_successor_or_expires)
     stop(f);
 }
 
+TEST(members, only_the_run_of_a_proxy_that_is_up_reports_its_stop)
+{
+    struct fixture *f = start(1);
+    struct caller *former = open_caller(f), *next = open_caller(f);
+    struct slice stopped = SLICE("{'members':[{'kind':'proxy','state':'stopped','name':'p','address':'h:1'}]}");
+    expect_code(announce_proxy(former, "p", "h:1"), 0);
+    expect_code(announce_proxy(next, "p", "h:1"), 0);
+    expect_code(caller_call(former, REQUEST_ANNOUNCE_MEMBERS, NULL, NULL, stopped), 0);
+    expect_members(f, "p=up ");
+    expect_code(caller_call(next, REQUEST_ANNOUNCE_MEMBERS, NULL, NULL, stopped), 0);
+    expect_members(f, "p=stopped ");
+    caller_close(former);
+    caller_close(next);
+    stop(f);
+}
+
 TEST(members, their_number_and_texts_are_limited)
 {
     struct fixture *f = start(1);
