@@ -6,6 +6,7 @@
  */
 #include "broker/classes/classes_state.h"
 
+#include "broker/classes/share/absences.h"
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
 #include "broker/feature.h"
@@ -137,8 +138,11 @@ static void start_topic(struct subscription_class *class, struct slice topic)
     for (int32_t id = 0; id < queues; id++) {
         if (offsets_query(b->offsets, topic, class_stored_as(class), id) >= 0) continue;
         int64_t offset = find_position(class->group, class, topic, id).resume;
-        if (offset < 0) continue;
-        offsets_commit(b->offsets, COMMITTER, topic, class_stored_as(class), id, offset);
+        struct group_queue queue = {class_stored_as(class), topic, id};
+        if (offset >= 0)
+            offsets_commit(b->offsets, COMMITTER, topic, queue.group, id, offset);
+        else
+            absences_restore_offset(class->group->table, slice_text(class->group->name), &queue);
     }
 }
 

@@ -81,6 +81,16 @@ struct ended_subscription {
 /* Finds the group's latest one. */
 bool share_find_ended(const struct broker *b, struct slice group, struct ended_subscription *out);
 
+/* Where an ended subscription stopped in a topic. The texts are valid until the classes change. */
+struct ended_backlog {
+    struct slice group, expression;
+    struct buf reader; /* The name of its offsets. The caller frees it. */
+};
+
+/* Finds the topic's next one that waits for a consumer. `at` starts at 0, and stays valid. */
+bool share_next_backlog(const struct broker *b, struct slice topic, size_t *at,
+                        struct ended_backlog *out);
+
 /* Lets the sender of a pop catch up, if it subscribes to messages that its group has missed. The
  * header has the storage name of its class. */
 void share_note_pop(struct broker *b, const struct pop_header *header);

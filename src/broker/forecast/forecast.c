@@ -2,7 +2,9 @@
 #include "broker/forecast/forecast.h"
 
 #include "base/cursor.h"
+#include "base/utf8.h"
 #include "broker/classes/classes.h"
+#include "broker/classes/share.h"
 #include "broker/progress/popped.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
@@ -14,7 +16,7 @@
 
 #include <stdlib.h>
 
-enum { COST_OF_SEARCH = 16 * COST_OF_READ };
+enum { COST_OF_SEARCH = 16 * COST_OF_READ, SHOWN_EXPRESSION_BYTES = 200 };
 
 static struct queue_cut *first_queue(const struct forecast *f)
 {
@@ -233,21 +235,29 @@ static enum walk_result report_stored(struct forecast *f, const struct topic_cha
     return WALK_DONE;
 }
 
+/* Returns how many messages the change takes from the reader, or -1 if that is unknown. */
+static int64_t count_unconsumed(struct forecast *f, const struct topic_change *c,
+                                struct slice group, struct slice reader)
+{
+    int64_t messages = 0;
+    for (size_t i = 0; i < queue_count(f); i++) {
+        const struct queue_cut *q = first_queue(f) + i;
+        bool loses_all = f->is_unknown || (c->hides_queues && is_removed(c, q)) ||
+                         slice_eq(group, c->deleted_group);
+        int64_t left =
+            (loses_all ? q->max_offset : q->kept_from) - first_unfinished(f, c, reader, q);
+        if (left > 0) messages += left;
+    }
+    return messages && (f->is_unknown || progress_is_starting(f->walk.broker)) ? -1 : messages;
+}
+
 /* The classes of a group follow one another, and the slowest one counts. */
 static enum walk_result report_reader(struct forecast *f, const struct topic_change *c,
                                       struct slice reader)
 {
     struct loss_row row = {c->topic, classes_group_name(f->walk.broker, reader)};
-    for (size_t i = 0; i < queue_count(f); i++) {
-        const struct queue_cut *q = first_queue(f) + i;
-        bool loses_all = f->is_unknown || (c->hides_queues && is_removed(c, q)) ||
-                         slice_eq(row.group, c->deleted_group);
-        int64_t left =
-            (loses_all ? q->max_offset : q->kept_from) - first_unfinished(f, c, reader, q);
-        if (left > 0) row.messages += left;
-    }
+    row.messages = count_unconsumed(f, c, row.group, reader);
     if (!row.messages) return WALK_DONE;
-    if (f->is_unknown || progress_is_starting(f->walk.broker)) row.messages = -1;
     size_t count = f->report.rows.count;
     struct loss_row *last = count ? &f->report.rows.items[count - 1] : NULL;
     if (!last || !slice_eq(last->group, row.group) || !slice_eq(last->topic, row.topic))
@@ -260,6 +270,37 @@ static enum walk_result report_reader(struct forecast *f, const struct topic_cha
 static enum walk_result report_readers(struct forecast *f, const struct topic_change *c)
 {
     return each_reader(f, c, report_reader);
+}
+
+static void report_backlog(struct forecast *f, const struct topic_change *c,
+                           const struct ended_backlog *backlog)
+{
+    struct broker *b = f->walk.broker;
+    struct slice reader = buf_slice(&backlog->reader);
+    const struct group_offsets *offsets = offsets_find(b->offsets, c->topic, reader);
+    /* Offsets that are still in use were counted with the other readers. */
+    if (!offsets || progress_is_reader(b, offsets, READERS_SUBSCRIBED)) return;
+    int64_t messages = count_unconsumed(f, c, backlog->group, reader);
+    if (!messages) return;
+    struct buf text = BUF_EMPTY;
+    buf_printf(&text,
+               "those that match \"%.*s\" wait for a consumer of that subscription to return",
+               SLICE_ARG(utf8_cut(backlog->expression, SHOWN_EXPRESSION_BYTES)));
+    forecast_add_row(f, (struct loss_row){c->topic, backlog->group,
+                                          arena_copy(&f->arena, buf_slice(&text)), messages});
+    buf_done(&text);
+}
+
+/* What an ended subscription has missed is no part of its group's lag. */
+static enum walk_result report_backlogs(struct forecast *f, const struct topic_change *c)
+{
+    struct ended_backlog backlog = {.reader = BUF_EMPTY};
+    while (f->walk.budget > 0 && share_next_backlog(f->walk.broker, c->topic, &f->at, &backlog)) {
+        f->walk.budget -= COST_OF_SEARCH + COST_OF_ROW * (int64_t)queue_count(f);
+        report_backlog(f, c, &backlog);
+    }
+    buf_done(&backlog.reader);
+    return f->walk.budget > 0 ? WALK_DONE : WALK_MORE;
 }
 
 static enum walk_result report_skip(struct forecast *f, const struct topic_change *c,
@@ -365,8 +406,8 @@ static enum walk_result report_popped(struct forecast *f, const struct topic_cha
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
-        cut_by_time,    cut_by_size,    list_readers,   find_holds,  report_stored,
-        report_readers, report_waiting, report_retries, report_lite, report_skips,
+        cut_by_time,     cut_by_size,    list_readers,   find_holds,  report_stored, report_readers,
+        report_backlogs, report_waiting, report_retries, report_lite, report_skips,
     };
     if (c->pulling_group.n) return report_popped(f, c);
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {

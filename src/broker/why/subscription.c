@@ -286,6 +286,17 @@ static void check_never_matched(struct diagnosis *diagnosis, const struct topic 
                                   finding->text);
 }
 
+/* In mode share, a message can reach its consumer as a copy in the retry topic. */
+static long long count_delivered_retries(const struct diagnosis *diagnosis)
+{
+    struct buf topic = BUF_EMPTY;
+    retry_topic_name(diagnosis->group, &topic);
+    long long count =
+        stats_delivered(&diagnosis->broker->stats, buf_slice(&topic), diagnosis->group);
+    buf_done(&topic);
+    return count;
+}
+
 static void check_delivered(struct diagnosis *diagnosis, const struct topic *topic, bool filters)
 {
     if (!are_deliveries_counted(diagnosis, topic)) return;
@@ -302,6 +313,7 @@ static void check_delivered(struct diagnosis *diagnosis, const struct topic *top
     if (passed <= delivered && diagnosis->proxied && !diagnosis->members)
         history_note_first_pop(diagnosis);
     if ((filters && delivered) || passed - (delivered ? expired : 0) <= delivered) return;
+    if (passed <= delivered + count_delivered_retries(diagnosis)) return;
     if (!findings_add(diagnosis, CAUSE_NEVER_DELIVERED, passed - delivered)) return;
     findings_describe(
         diagnosis,

@@ -3,6 +3,7 @@
 #include "broker/classes/share.h"
 #include "broker/classes/skips.h"
 #include "broker/stats/group_outcomes.h"
+#include "codec/body/body_loss.h"
 #include "codec/stored/properties.h"
 #include "flow/consuming/classes_kit.h"
 #include "flow/operations/why_kit.h"
@@ -502,6 +503,20 @@ TEST(sharing, a_consumer_that_was_down_for_long_gets_the_messages_that_only_it_m
         EXPECT_TEXT(finding_of(s.f, "subscription_ended"), "");
         stop(&s);
     }
+}
+
+TEST(sharing, why_counts_the_copies_as_delivered)
+{
+    struct fleet s = start_with("A:=TAGS='y'", "A:x");
+    consumer_leave(&s.each[0]);
+    run(&s, ABSENCE_MS);
+    send_all(&s, "A", "x y");
+    run(&s, SETTLE_MS);
+    join(&s, 0, "A:=TAGS='y'");
+    run(&s, 3 * SETTLE_MS);
+    EXPECT_GOT(&s, ALL, "x0 x1 y0 y1");
+    EXPECT_TEXT(finding_of(s.f, "messages_never_delivered"), "");
+    stop(&s);
 }
 
 TEST(sharing, missed_messages_survive_a_kill_and_go_to_a_consumer_that_returns_alone)
@@ -1073,6 +1088,55 @@ TEST(absences, a_superseded_class_leaves_no_copy_of_what_the_other_classes_have_
     stop(&s);
 }
 
+TEST(absences, a_superseded_class_continues_in_a_topic_that_only_it_has_read)
+{
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        struct fleet s = start_idle("A:x", "A:y", "A:x||y B:*");
+        s.f->stays_warm = true;
+        send_all(&s, "B", "x1");
+        run(&s, SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "x10 x11");
+        consumer_leave(&s.each[2]);
+        send_all(&s, "B", "x2");
+        run(&s, 2 * ABSENCE_MS);
+        EXPECT_EQ(classes_of(s.f).classes.count, 2);
+        if (is_alone) { /* The group has no classes when the consumer returns. */
+            consumer_leave(&s.each[0]);
+            consumer_leave(&s.each[1]);
+            join(&s, 0, "A:x||y");
+            run(&s, 3 * ABSENCE_MS);
+            EXPECT_EQ(classes_of(s.f).classes.count, 0);
+            consumer_leave(&s.each[0]);
+        }
+        join(&s, 2, "A:x||y B:*");
+        send_all(&s, "B", "x3");
+        run(&s, 3 * SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "x20 x21 x30 x31");
+        stop(&s);
+    }
+}
+
+TEST(absences, one_that_returns_just_after_another_consumer_of_its_topic_misses_nothing)
+{
+    struct fleet s = start_idle("A:x", "A:y", "A:x||y B:x||w");
+    run(&s, SETTLE_MS);
+    consumer_leave(&s.each[2]);
+    send_all(&s, "B", "x");
+    run(&s, 2 * ABSENCE_MS);
+    consumer_leave(&s.each[0]);
+    consumer_leave(&s.each[1]);
+    join(&s, 0, "A:x||y");
+    run(&s, 3 * ABSENCE_MS);
+    consumer_leave(&s.each[0]);
+    join(&s, 0, "A:x||y B:z");
+    join(&s, 2, "A:x||y B:x||w");
+    EXPECT_EQ(offsets_query(s.f->broker->offsets, SLICE("B"), SLICE("G"), 0), -1);
+    run(&s, 3 * SETTLE_MS);
+    const char *got = take(&s, ALL);
+    EXPECT(strstr(got, "x0") && strstr(got, "x1"));
+    stop(&s);
+}
+
 TEST(absences, a_class_that_overlaps_two_keeps_its_retries_for_a_consumer_that_returns)
 {
     struct fleet s = start_idle("A:x", "A:y", "A:x||y||z");
@@ -1144,6 +1208,53 @@ TEST(absences, a_reset_to_the_end_skips_the_missed_messages)
     run(&s, SETTLE_MS);
     EXPECT_GOT(&s, ALL, "");
     stop(&s);
+}
+
+/* Returns how many messages the preview of the topic's deletion calls unconsumed. */
+static int64_t count_unconsumed(struct flow *f, const char *name)
+{
+    struct get_topic_config_header topic = {.topic = slice_text(name)};
+    struct buf body = BUF_EMPTY;
+    struct loss_report report;
+    int64_t messages = 0;
+    bean_encode(&change_preview_bean, &(struct change_preview){.deletes_topic = true}, JSON_STRICT,
+                &body);
+    struct answer *a = caller_call(f->caller, REQUEST_PREVIEW_TOPIC_CHANGE, &get_topic_config_kind,
+                                   &topic, buf_slice(&body));
+    EXPECT_OK(bean_decode(&loss_report_bean, a->frame.body, &f->arena, "report", &report));
+    for (size_t i = 0; i < report.rows.count; i++) {
+        if (slice_eq(report.rows.items[i].group, SLICE("G")))
+            messages += report.rows.items[i].messages;
+    }
+    answer_free(a);
+    buf_done(&body);
+    return messages;
+}
+
+TEST(absences, a_deletion_warns_of_the_messages_that_wait_for_a_consumer_to_return)
+{
+    /* The last subscription leaves, and the topic gets its messages. */
+    static const char *const rows[][4] = {{"A:w||x", "A:w", "A:w||y", "A"},
+                                          {"A:x", "A:x", "A:x B:*", "B"},
+                                          {"A:x", "A:w", "A:x B:*", "B"},
+                                          {"A:x", "A:w", "A:x||w B:*", "B"}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct fleet s = start_idle(rows[i][0], rows[i][1], rows[i][2]);
+        send_all(&s, rows[i][3], "y1 y2");
+        run(&s, 3 * SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "y10 y11 y20 y21");
+        consumer_leave(&s.each[2]);
+        run(&s, 2 * ABSENCE_MS);
+        EXPECT_EQ(count_unconsumed(s.f, rows[i][3]), 0);
+        send_all(&s, rows[i][3], "y3");
+        run(&s, SETTLE_MS);
+        EXPECT_EQ(count_unconsumed(s.f, rows[i][3]), 2);
+        join(&s, 2, rows[i][2]);
+        run(&s, 3 * SETTLE_MS);
+        EXPECT_GOT(&s, ALL, "y30 y31");
+        EXPECT_EQ(count_unconsumed(s.f, rows[i][3]), 0);
+        stop(&s);
+    }
 }
 
 static size_t count_cursors(struct flow *f)

@@ -144,6 +144,54 @@ static int64_t find_end(struct broker *b, const struct group_queue *queue, bool 
     return end;
 }
 
+/* Returns the lowest offset at which a subscription of the group has ended in the queue, or -1. */
+static int64_t find_lowest_cursor(const struct classes *table, struct slice group,
+                                  const struct group_queue *queue)
+{
+    struct buf name = BUF_EMPTY;
+    int64_t lowest = -1;
+    LIST_EACH(&table->absences.list, node) {
+        const struct absence *absence = ABSENCE_OF(node);
+        if (!is_waiting(absence, group)) continue;
+        if (!slice_eq(absence_topic(absence), queue->topic)) continue;
+        absence_put_cursor(absence, CURSOR_NEXT, &name);
+        int64_t next =
+            offsets_query(table->broker->offsets, queue->topic, buf_slice(&name), queue->queue_id);
+        if (next >= 0 && (lowest < 0 || next < lowest)) lowest = next;
+    }
+    buf_done(&name);
+    return lowest;
+}
+
+static size_t count_subscribers(struct broker *b, struct slice group, struct slice topic)
+{
+    const struct member_group *members = members_consumers(&b->members, group);
+    size_t count = 0;
+    if (!members) return 0;
+    LIST_EACH(&members->members, node) {
+        const struct member *member = MEMBER_OF(node);
+        for (size_t i = 0; i < member->count; i++)
+            count += slice_eq(member->interests[i].subscription.topic, topic);
+    }
+    return count;
+}
+
+void absences_restore_offset(const struct classes *table, struct slice group,
+                             const struct group_queue *queue)
+{
+    struct broker *b = table->broker;
+    struct position_facts facts = gather_position(b, queue);
+    if (facts.committed >= 0 || facts.pulled >= 0) return;
+    if (classes_is_later_segment(b, queue->topic, queue->queue_id)) return;
+    int64_t offset = find_lowest_cursor(table, group, queue);
+    /* An earlier consumer may have chosen a later start, and be about to pull from there. */
+    if (offset < 0 || count_subscribers(b, group, queue->topic) > 1) return;
+    offsets_commit(b->offsets, COMMITTER, queue->topic, queue->group, queue->queue_id, offset);
+    /* No consumer is beyond that offset, so nothing has to be copied. */
+    offsets_note_pull(b->offsets, queue->topic, queue->group, queue->queue_id, offset,
+                      &(struct pull_note){0});
+}
+
 /* Sets the cursors of a new record. With `waiting`, it is the part of that one which has returned.
  */
 static void set_cursors(const struct absence *absence, const struct absence *waiting)
@@ -166,6 +214,7 @@ static void set_cursors(const struct absence *absence, const struct absence *wai
             offsets_commit(b->offsets, COMMITTER, queue.topic, buf_slice(&next), id,
                            start < 0 ? 0 : start);
             if (!waiting) continue;
+            absences_restore_offset(absence->table, slice_text(absence->group), &queue);
             offsets_commit(b->offsets, COMMITTER, queue.topic, buf_slice(&end), id,
                            find_end(b, &queue, absence->pops));
         }
@@ -382,6 +431,26 @@ bool share_find_ended(const struct broker *b, struct slice group, struct ended_s
         is_found = true;
     }
     return is_found;
+}
+
+bool share_next_backlog(const struct broker *b, struct slice topic, size_t *at,
+                        struct ended_backlog *out)
+{
+    LIST_EACH(&feature_classes(b)->absences.list, node) {
+        const struct absence *absence = ABSENCE_OF(node);
+        if (absence->token <= *at || absence->removed_version || absence->reader) continue;
+        if (!slice_eq(absence_topic(absence), topic)) continue;
+        *at = (size_t)absence->token;
+        out->group = slice_text(absence->group);
+        out->expression = absence->filters[0].set->filters[0].expression;
+        buf_clear(&out->reader);
+        if (absence->only_retries)
+            buf_put_text(&out->reader, absence->stored_as);
+        else
+            absence_put_cursor(absence, CURSOR_NEXT, &out->reader);
+        return true;
+    }
+    return false;
 }
 
 void absences_note_reset(struct classes *table, const struct group_queue *queue, int64_t offset)

@@ -73,6 +73,12 @@ void absences_begin(const struct subscription_class *class, size_t kept, size_t 
 /* Starts to catch up if the consumer subscribes to messages that its group has missed. */
 void absences_note_member(struct classes *table, const struct member *member);
 
+/* A superseded class takes its offsets with it, so its group has none in a topic that only it read.
+ * A consumer that chose its own start there could read the whole topic again. This gives a reader
+ * without an offset the one at which the subscription ended. */
+void absences_restore_offset(const struct classes *table, struct slice group,
+                             const struct group_queue *queue);
+
 /* Skips the missed messages before an offset that an operator has set. */
 void absences_note_reset(struct classes *table, const struct group_queue *queue, int64_t offset);
 
