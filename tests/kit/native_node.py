@@ -149,6 +149,9 @@ class NativeNode:
             uids = {manifest["metadata"]["uid"] for manifest in listed}
             for pod in [p for p in self.pods.values() if p.metadata["uid"] not in uids]:
                 self.pods.pop(pod.name).kill()
+                # As in a cluster's DNS. If etcd dials an old address, the late timeout can make it
+                # take a connected peer for lost, and refuse all changes of its members.
+                self.set_address(pod, "#")
             for manifest in listed:
                 if manifest["metadata"]["name"] not in self.pods:
                     self.admit(Pod(manifest, next(self.numbers)))
@@ -159,6 +162,10 @@ class NativeNode:
         self.pods[pod.name] = pod
         binding = {"metadata": {"name": pod.name}, "target": {"name": "native"}}
         self.plane.request("POST", f"{self.api}/pods/{pod.name}/binding", binding)
+        self.set_address(pod, pod.address)
+
+    def set_address(self, pod: Pod, address: str) -> None:
+        """Writes the pod's line in /etc/hosts. The address "#" turns it into a comment."""
         if "subdomain" not in pod.spec:
             return
         # Readers must never find the file empty, so a line is replaced by one of equal length.
@@ -166,7 +173,7 @@ class NativeNode:
         with self.hosts.open("r+") as hosts:
             if (position := hosts.read().find(name)) >= 0:
                 hosts.seek(position - 15)
-            hosts.write(f"{pod.address:15}{name}")
+            hosts.write(f"{address:15}{name}")
 
     def reconcile(self, pod: Pod, metadata: Json) -> None:
         path, now = f"{self.api}/pods/{pod.name}", time.monotonic()
