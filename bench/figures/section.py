@@ -25,7 +25,8 @@ from kit import skylark, unit_sandbox  # type: ignore[import-not-found]
 ORDER = """recommended cores everyday async_flush openmessaging message_types production cloud
     backlog security loop_delay peers queues grpc replication object_storage name_server
     definitions mqtt client_library features quotas""".split()
-TIMEOUT_S = 900
+# Only ends a section that hangs. On slow cores, `peers` needs over 900 s.
+TIMEOUT_S = 2400
 SECCOMP_RET_ERRNO = 0x50000
 # The calls for memory and I/O that a container's default filter refuses.
 REFUSED_CALLS = """move_pages migrate_pages mbind get_mempolicy set_mempolicy
@@ -121,8 +122,12 @@ def measure(name: str, run: Run, origin: dict[str, str]) -> Result:
     assert child.pid
     try:
         child.join(TIMEOUT_S)
+        has_timed_out = child.is_alive()
     finally:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(child.pid, signal.SIGKILL)
         child.join()
+    if has_timed_out:
+        with (run.out / f"{name}.log").open("a") as log:
+            print(f"The section was killed after its limit of {TIMEOUT_S} s.", file=log)
     return load(run.out, name) or empty
