@@ -124,6 +124,7 @@ def measure(name: str, run: Run, origin: dict[str, str]) -> Result:
         child.join(TIMEOUT_S)
         has_timed_out = child.is_alive()
     finally:
+        child.kill()  # It may not have made its process group yet.
         with contextlib.suppress(ProcessLookupError):
             os.killpg(child.pid, signal.SIGKILL)
         child.join()
