@@ -134,19 +134,35 @@ start_with() {
 
 has_floating_address() { ip -4 address | grep -qF " $floating/"; }
 
+# Asks this host's HAProxy, which asks the others from the right address.
+is_listed_by_all() {
+    timeout 2 bash -c 'exec 3<> /dev/tcp/127.0.0.1/5558; printf "GET /listed HTTP/1.0\r\n\r\n" >&3
+        head -n 1 <&3' 2> /dev/null | grep -q ' 200 '
+}
+
+# An IP packet for the address would stay on this host, so this lets the kernel ask by ARP.
+# It asks once a second, and ignores the answers of the first second.
+is_also_elsewhere() {
+    interface=$(interface_of "$floating") broadcast=ff:ff:ff:ff:ff:ff
+    ip neighbour replace "$floating" dev "$interface" lladdr $broadcast nud probe || return 0
+    sleep 3
+    neighbour=$(ip neighbour show to "$floating" dev "$interface" | route_field lladdr)
+    ip neighbour flush to "$floating" dev "$interface"
+    [ "${neighbour:-$broadcast}" != $broadcast ] && has_floating_address
+}
+
 # Hosts that do not hear each other would all take the address, and keep ending its connections.
 start_keepalived() {
-    # The others send VRRP to an added host only after their own install.
-    name_servers=''
-    ! $is_first || [ -z "$peer" ] || ! any_group_exists || name_servers=$(list_broker_values namesrvAddr)
-    if [ -n "$name_servers" ] && ! is_name_server "$host"; then
-        echo "To start keepalived here, run this again after the other hosts."
+    # The others send VRRP to an added host, or to a new IP address, only after their own install.
+    if ! within 3 is_listed_by_all; then
+        echo "Not all hosts know this host's address yet. Install them, and run this again to start keepalived."
         return
     fi
     is_taken=false
     has_floating_address || ! probe_port "$floating" 8081 > /dev/null || is_taken=true
     start_with keepalived.conf skylark-keepalived.service
-    $is_taken && sleep 3 && has_floating_address || return 0
+    # The other host may have given the address up, because only this one reaches all hosts.
+    $is_taken && within 4 has_floating_address && is_also_elsewhere || return 0
     systemctl --quiet disable --now skylark-keepalived.service
     fail "This host does not hear the host that has $floating, so its keepalived was stopped." \
         "Allow VRRP (IP protocol 112) between all hosts, and run this again."
