@@ -197,7 +197,9 @@ static void print_addresses(const struct plan *plan)
            "/credentials.yml.\n",
            plan->addresses.count ? plan->addresses.names[0] : plan->hosts.names[0]);
     puts("Open ports 2479, 2480 and 10912 between the hosts; 8080 and 8081 also to clients;\n"
-         "8082, 9876, 10911 and 5557 (metrics) also to admins.");
+         "8082, 9876, 10909, 10911 and 5557 (metrics) also to admins.");
+    if (plan->addresses.count)
+        puts("With --balancer, also open port 5558 and VRRP (IP protocol 112) between the hosts.");
     int32_t last = (plan->shards - 1) * PLAN_SHARD_PORT_STEP;
     if (last)
         printf("The other shards have ports from %d to %d. Open those that end in 2 between the\n"

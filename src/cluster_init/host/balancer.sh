@@ -185,6 +185,8 @@ start_balancer() {
     put "$here/balancer-probe" "$etc/balancer-probe" 644
     # shellcheck disable=SC2086
     install_units $balancer_units
+    # The address moves away first. After one refused connection, gRPC fails all calls for a second.
+    cmp -s "$work/haproxy.cfg" "$etc/haproxy.cfg" || stop_units skylark-keepalived.service
     start_with haproxy.cfg skylark-haproxy.service
     start_keepalived
     # In a new cluster, only the last hosts find an etcd that works.
