@@ -134,10 +134,11 @@ start_with() {
 
 has_floating_address() { ip -4 address | grep -qF " $floating/"; }
 
-# Asks this host's HAProxy, which asks the others from the right address.
-is_listed_by_all() {
+# listing_has_status STATUS: asks this host's HAProxy, which answers 403 if another host does not
+# list this one. HAProxy does not run yet while a server with its old settings has the ports.
+listing_has_status() {
     timeout 2 bash -c 'exec 3<> /dev/tcp/127.0.0.1/5558; printf "GET /listed HTTP/1.0\r\n\r\n" >&3
-        head -n 1 <&3' 2> /dev/null | grep -q ' 200 '
+        head -n 1 <&3' 2> /dev/null | grep -q " $1 "
 }
 
 # An IP packet for the address would stay on this host, so this lets the kernel ask by ARP.
@@ -154,7 +155,7 @@ is_also_elsewhere() {
 # Hosts that do not hear each other would all take the address, and keep ending its connections.
 start_keepalived() {
     # The others send VRRP to an added host, or to a new IP address, only after their own install.
-    if ! within 3 is_listed_by_all; then
+    if ! within 3 listing_has_status 200 && listing_has_status 403; then
         echo "Not all hosts know this host's address yet. Install them, and run this again to start keepalived."
         return
     fi
