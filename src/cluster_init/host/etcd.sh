@@ -100,7 +100,13 @@ member_field() {
     echo "$members" | awk -F ', ' -v url="https://$1:2480" -v at="$2" '$4 == url { print $at }'
 }
 
-try_member_change() { reply=$(etcd_root member "$@" 2>&1); }
+# A change can take effect although its reply times out. The next attempt then finds it done.
+try_member_change() {
+    reply=$(etcd_root member "$@" 2>&1) && return
+    case $1:$reply in remove:*'member not found'* | add:*'URLs already exists'*) return 0 ;; esac
+    return 1
+}
+
 try_member_list() { listed=$(etcd_root member list 2> /dev/null) && members=$listed; }
 
 # etcd refuses a change that would cost its majority, and any for 5 s after a member has connected.
